@@ -1,5 +1,13 @@
 //! The configuration of a node: one TOML file. Unknown keys are errors.
 
+pub(crate) mod cpu_manager_policy;
+pub(crate) mod credential_provider;
+pub(crate) mod eviction_signal;
+pub(crate) mod eviction_thresholds;
+pub(crate) mod fencing;
+pub(crate) mod kubelet;
+pub(crate) mod network;
+pub(crate) mod system_reserved;
 pub(crate) mod taints;
 mod unsafe_sysctls;
 
@@ -13,14 +21,14 @@ use xebec_apimachinery::name;
 use xebec_files::config_text;
 use xebec_runtime::image::RegistriesConfig;
 
-use crate::fencing::fencing_config::FencingConfig;
-use crate::kubelet_port::port_config::KubeletConfig;
+use self::cpu_manager_policy::CpuManagerPolicy;
+use self::credential_provider::CredentialProviderPaths;
+use self::eviction_thresholds::EvictionConfig;
+use self::fencing::FencingConfig;
+use self::kubelet::KubeletConfig;
+use self::network::NetworkConfig;
+use self::system_reserved::SystemReserved;
 use crate::logs::rotation_config::ContainerLogsConfig;
-use crate::node::cpu_topology::CpuManagerPolicy;
-use crate::node::eviction_thresholds::EvictionConfig;
-use crate::node::network_config::NetworkConfig;
-use crate::node::system_reserved::SystemReserved;
-use crate::pod::images::credential_providers::CredentialProviderPaths;
 
 /// The default limit of processes and threads in a pod. It matches large managed Kubernetes services: far
 /// above what a server needs, and far below the limit of a host.

@@ -34,6 +34,9 @@ use std::sync::Arc;
 use self::reserve::DiskReserve;
 use crate::plugins::kubelet_dir::KubeletDir;
 
+/// The folder in which a volume's data is written until it is complete and takes its place.
+pub(crate) const INCOMING: &str = ".incoming";
+
 /// The name of the folder that plugins know as `/var/lib/kubelet`.
 pub(crate) const KUBELET_DIR: &str = "kubelet";
 

@@ -25,13 +25,13 @@ use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 
 use self::requests::DrainRequests;
 use crate::clock::Clock;
+use crate::container_run::{has_running_containers, is_running};
 use crate::node::drain_order::{DrainOrder, DrainStage, ShutdownWindow};
 use crate::pod::api_status::is_reported_running;
-use crate::pod::container_run::{has_running_containers, is_running};
 use crate::pod::machine::deletion_grace_seconds;
 use crate::pod::priority::drain_stage;
-use crate::pod::static_pods::mirrored_uid;
 use crate::replication::departure::CopyDeparture;
+use crate::static_uid::mirrored_uid;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a drain waits for a master: for the first list of pods, and to store their last status.

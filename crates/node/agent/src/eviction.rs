@@ -34,12 +34,12 @@ use self::claim_disk::ClaimDisk;
 use self::limit_loop::StorageLimitLoop;
 use self::monitor::{PressureMonitor, ResourceShortage};
 use crate::clock::Clock;
+use crate::config::eviction_signal::{EvictionSignal, StarvedResource};
+use crate::config::eviction_thresholds::EvictionConfig;
+use crate::container_run::has_running_containers;
 use crate::data_dir::DataDir;
-use crate::node::eviction_signal::{EvictionSignal, StarvedResource};
-use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::host_resources::HostMonitor;
 use crate::node::pressure::NodePressure;
-use crate::pod::container_run::has_running_containers;
 use crate::pod::model::{EvictionCause, EvictionVictim};
 use crate::volume_folders::VolumeFolders;
 

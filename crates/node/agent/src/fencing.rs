@@ -9,7 +9,6 @@
 //! The promise is announced only while the watchdog runs. The watchdog stops only when no such pod is left, or
 //! when a master has stored the withdrawal of the promise.
 
-pub(crate) mod fencing_config;
 mod lease_client;
 mod lease_record;
 mod pod_guard;
@@ -26,13 +25,13 @@ use tokio_util::sync::CancellationToken;
 use xebec_client::{Cache, Client};
 use xebec_runtime::Runtime;
 
-use self::fencing_config::FencingConfig;
 use self::lease_client::{LeaseClient, LeaseRenewal, permit_for};
 use self::lease_record::LeaseRecord;
 use self::pod_guard::PodGuard;
 use self::watchdog::WatchdogDevice;
 use crate::clock::Clock;
 use crate::config::AgentConfig;
+use crate::config::fencing::FencingConfig;
 use crate::data_dir::DataDir;
 use crate::error::AgentError;
 use crate::node::start_permit::StartPermit;

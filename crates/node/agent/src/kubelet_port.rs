@@ -2,7 +2,6 @@
 //! through tunnels. Until its first connection, it is just a listener.
 
 mod access_review;
-pub(crate) mod port_config;
 mod serving_certificate;
 
 use std::net::IpAddr;

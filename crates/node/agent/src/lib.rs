@@ -8,9 +8,27 @@
 //!                             runtime events, probes, timers
 //! ```
 //!
-//! `run.rs` creates the parts and gives each one the client, clock and paths that it needs. Dependencies
-//! point one way: `session`, `drain`, `eviction`, `fencing`, `replication` and `volume_folders` use `pod`, and `pod` uses
-//! `node`, `plugins`, `replicated_devices` and `events`.
+//! `run.rs` only wires the parts, and each part holds just the handles that it uses.
+//!
+//! # Layers
+//!
+//! A module imports only from the rows below its own. `cargo xtask verify` fails on a cycle between modules.
+//!
+//! ```text
+//!   hollow
+//!   run
+//!   session  drain  kubelet_port  pod_removal
+//!   eviction  replication  volume_backups  traffic
+//!   volume_folders  metrics  fencing
+//!   pod  runtime
+//!   node  network_policy
+//!   join  device_plugins
+//!   config  devices
+//!   logs
+//!   data_dir
+//!   plugins  events  registries
+//!   clock  cluster_caches  container_run  error  host_mounts  replicated_devices  static_uid
+//! ```
 //!
 //! # Invariants
 //!
@@ -50,6 +68,7 @@
 mod clock;
 mod cluster_caches;
 mod config;
+mod container_run;
 mod data_dir;
 mod device_plugins;
 mod devices;
@@ -75,29 +94,30 @@ mod replication;
 mod run;
 mod runtime;
 mod session;
+mod static_uid;
 mod traffic;
 mod volume_backups;
 mod volume_folders;
 
 pub use cluster_caches::cluster_selections;
+pub use config::cpu_manager_policy::CpuManagerPolicy;
+pub use config::eviction_thresholds::EvictionConfig;
+pub use config::fencing::FencingConfig;
+pub use config::kubelet::{CertificateFiles, KubeletConfig};
+pub use config::network::{NetworkConfig, PodRouting};
+pub use config::system_reserved::SystemReserved;
 pub use config::{AgentConfig, DEFAULT_POD_PIDS_LIMIT};
 pub use drain::socket::{DrainCommand, request_drain};
 pub use error::AgentError;
-pub use fencing::fencing_config::FencingConfig;
 pub use hollow::HollowNode;
 pub use join::membership::{NodeMembership, check_membership};
 pub use join::{has_certificate, needs_token, trusts_token};
-pub use kubelet_port::port_config::{CertificateFiles, KubeletConfig};
 pub use logs::rotation_config::ContainerLogsConfig;
 pub use network_policy::table::install_policy_table;
-pub use node::cpu_topology::CpuManagerPolicy;
-pub use node::eviction_thresholds::EvictionConfig;
-pub use node::network_config::{NetworkConfig, PodRouting};
-pub use node::system_reserved::SystemReserved;
 pub use pod_removal::remove_pods;
 pub use registries::load_registries;
+pub use replication::host_support::find as find_replication_support;
 pub use run::run;
 
 #[cfg(test)]
 mod tests;
-pub use replication::host_support::find as find_replication_support;

@@ -3,7 +3,6 @@
 
 mod cadvisor;
 pub(crate) mod container_sample;
-pub(crate) mod pod_counters;
 mod running_pods;
 mod summary;
 pub(crate) mod volume_stats;
@@ -15,12 +14,12 @@ use xebec_metrics::{MetricsPage, labels};
 use xebec_runtime::{ContainerPhase, Runtime, RuntimeError, Sandbox};
 
 use self::container_sample::{ContainerSample, RESOURCE_METRICS};
-use self::pod_counters::PodCounters;
 use self::volume_stats::{VolumeMeter, VolumeSample};
 use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::join::certificate::CertificateValidity;
 use crate::node::host_usage::node_usage;
+use crate::pod::counters::PodCounters;
 
 pub(crate) const UNKNOWN_PATH: &str =
     "the metrics are at /metrics, /metrics/cadvisor, /metrics/probes, /metrics/resource and /stats/summary";

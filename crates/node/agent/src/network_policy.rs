@@ -39,7 +39,7 @@ use self::cluster_policies::ClusterPolicies;
 use self::family_tables::{FamilyTables, PolicyChanges, SyncOutcome};
 use self::start_gate::{GateRequests, StartRequest};
 use crate::events::EventRecorder;
-use crate::pod::static_pods::{is_static_uid, mirrored_uid};
+use crate::static_uid::{is_static_uid, mirrored_uid};
 
 /// The pause after the kernel has refused the rules.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);

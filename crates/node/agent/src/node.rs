@@ -3,10 +3,9 @@
 pub(crate) mod addresses;
 pub(crate) mod capacity;
 pub(crate) mod cpu_topology;
-pub(crate) mod dns_upstreams;
+pub(crate) mod disk_room;
+pub(crate) mod dns;
 pub(crate) mod drain_order;
-pub(crate) mod eviction_signal;
-pub(crate) mod eviction_thresholds;
 pub(crate) mod host_resources;
 pub(crate) mod host_usage;
 pub(crate) mod huge_pages;
@@ -14,14 +13,13 @@ pub(crate) mod kernel;
 pub(crate) mod meminfo;
 pub(crate) mod network;
 pub(crate) mod network_check;
-pub(crate) mod network_config;
 pub(crate) mod pressure;
 pub(crate) mod reporter;
 pub(crate) mod required_lists;
+mod reservation;
 pub(crate) mod restart_notice;
 pub(crate) mod start_permit;
 pub(crate) mod system_pods;
-pub(crate) mod system_reserved;
 pub(crate) mod wireguard_identity;
 mod wireguard_plan;
 

@@ -3,8 +3,9 @@
 
 mod admission;
 pub(crate) mod api_status;
-pub(crate) mod container_run;
+pub(crate) mod counters;
 pub(crate) mod cpu_pinning;
+pub(crate) mod dns_upstreams;
 mod ephemeral;
 pub(crate) mod images;
 pub(crate) mod machine;

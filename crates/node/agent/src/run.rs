@@ -45,7 +45,7 @@ use crate::node::restart_notice::RestartNotice;
 use crate::node::wireguard_identity::{IdentityPublisher, new_key};
 use crate::plugins::PluginWatcher;
 use crate::pod::volumes::ExternalVolumes;
-use crate::replication::ReplicationContext;
+use crate::replication::{ReplicationContext, host_support};
 use crate::runtime::{check_host, monitor_host, open_runtime};
 use crate::session::MasterSession;
 use crate::session::csi_relay::CsiRelayService;
@@ -275,6 +275,7 @@ pub(crate) fn node_reporter(
         client: client.clone(),
         clock: clock.clone(),
         resources: CapacityReader::new(config, host),
+        find_replication_support: host_support::find,
         health,
         check_interval: CHECK_INTERVAL,
     }

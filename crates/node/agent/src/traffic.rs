@@ -26,8 +26,8 @@ use xebec_traffic::{
 use self::address_book::AddressBook;
 use self::usage_meter::UsageMeter;
 use crate::clock::Clock;
-use crate::pod::runtime_spec::dns;
-use crate::pod::static_pods::api_uid;
+use crate::node::dns;
+use crate::static_uid::api_uid;
 
 const COLLECT_INTERVAL: Duration = Duration::from_secs(COLLECT_SECONDS as u64);
 /// How many pods have their sockets listed at a time. Each takes a thread.

@@ -5,7 +5,7 @@
 //! so the agent may end anywhere.
 
 mod archives;
-pub(crate) mod disk_room;
+mod disk_room;
 mod early_removal;
 mod moves;
 mod plan;
@@ -36,17 +36,17 @@ use xebec_volume_records::local_path::{LOCAL_PATH_NODE, local_path_node_label};
 use xebec_volume_records::replicated::copy_selector;
 use xebec_volume_records::replication::ReplicatedVolume;
 
-use self::disk_room::DiskRoom;
 use self::moves::NewestArrivals;
 use self::plan::{FolderInventory, FolderStep, LocalVolume};
 use self::sizes::FolderSizes;
-use self::store::{FolderStore, INCOMING, VolumeFolder, is_volume_name};
+use self::store::{FolderStore, VolumeFolder, is_volume_name};
 use crate::clock::Clock;
 use crate::config::AgentConfig;
-use crate::data_dir::DataDir;
+use crate::config::eviction_thresholds::EvictionConfig;
+use crate::data_dir::{DataDir, INCOMING};
 use crate::events::EventRecorder;
 use crate::host_mounts;
-use crate::node::eviction_thresholds::EvictionConfig;
+use crate::node::disk_room::DiskRoom;
 use crate::node::host_resources::is_on_other_disk;
 use crate::pod::volumes::{ExternalVolumes, VolumeError};
 

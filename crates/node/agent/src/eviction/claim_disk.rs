@@ -7,8 +7,8 @@ use xebec_runtime::check_disk_headroom;
 
 use super::monitor::PressureMonitor;
 use crate::clock::Clock;
+use crate::config::eviction_signal::EvictionSignal;
 use crate::data_dir::DataDir;
-use crate::node::eviction_signal::EvictionSignal;
 use crate::node::host_resources::{HostMonitor, disk_levels, is_on_other_disk};
 use crate::volume_folders::VolumeFolders;
 

@@ -11,8 +11,8 @@ use xebec_runtime::{Runtime, RuntimeError};
 
 use super::pod_usage::pod_disk_usage;
 use super::{CHECK_INTERVAL, storage_limits};
+use crate::container_run::is_running;
 use crate::data_dir::DataDir;
-use crate::pod::container_run::is_running;
 use crate::pod::model::{BoundPod, EvictionCause, EvictionVictim};
 use crate::pod::priority::is_critical;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_apimachinery::quantity::Quantity;
 
-use crate::node::eviction_signal::EvictionSignal;
-use crate::node::eviction_thresholds::{EvictionConfig, EvictionThreshold};
+use crate::config::eviction_signal::EvictionSignal;
+use crate::config::eviction_thresholds::{EvictionConfig, EvictionThreshold};
 use crate::node::host_resources::{HostResources, ResourceLevel};
 use crate::node::pressure::{NodePressure, PressureKind};
 

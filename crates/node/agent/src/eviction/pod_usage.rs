@@ -10,9 +10,9 @@ use xebec_apimachinery::object::Object;
 use xebec_runtime::{DiskUsage, LayerUsage, Runtime, RuntimeError, disk_usage};
 
 use super::victim::PodUsage;
+use crate::config::eviction_signal::StarvedResource;
+use crate::container_run::parse_run_id;
 use crate::data_dir::DataDir;
-use crate::node::eviction_signal::StarvedResource;
-use crate::pod::container_run::parse_run_id;
 use crate::pod::model::BoundPod;
 use crate::pod::volumes;
 

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use xebec_apimachinery::quantity::Quantity;
 
-use crate::node::eviction_signal::StarvedResource;
+use crate::config::eviction_signal::StarvedResource;
 
 /// A pod and its usage of the starved resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use xebec_model::{Container, container, pod, resources};
 
 use super::monitor::ResourceShortage;
 use super::rank::{EvictionCandidate, ExcessUsage, rank};
-use crate::node::eviction_signal::{EvictionSignal, StarvedResource};
+use crate::config::eviction_signal::{EvictionSignal, StarvedResource};
 use crate::pod::model::{EvictionCause, EvictionVictim};
 use crate::pod::priority::{is_critical, priority};
 
@@ -123,7 +123,7 @@ mod tests {
     use xebec_json::{Value, json};
 
     use super::*;
-    use crate::node::eviction_signal::EvictionSignal;
+    use crate::config::eviction_signal::EvictionSignal;
 
     const MIB: u64 = 1 << 20;
 

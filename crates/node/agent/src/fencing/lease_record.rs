@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use xebec_files::{boot_id, write_durably, write_without_sync};
 
-use super::fencing_config::FencingConfig;
+use crate::config::fencing::FencingConfig;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct LeaseRecord {

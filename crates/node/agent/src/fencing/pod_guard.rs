@@ -9,14 +9,14 @@ use tokio::time::timeout;
 use xebec_apimachinery::object::Object;
 
 use super::SelfFencing;
-use super::fencing_config::FencingConfig;
 use super::lease_client::permit_for;
 use super::lease_record::{FenceStep, LeaseRecord};
 use super::watchdog::WatchdogDevice;
 use crate::clock::Clock;
+use crate::config::fencing::FencingConfig;
+use crate::container_run::has_running_containers;
 use crate::error::AgentError;
 use crate::node::start_permit::StartPermit;
-use crate::pod::container_run::has_running_containers;
 
 pub(super) struct PodGuard<'a> {
     node: &'a SelfFencing,

@@ -9,7 +9,7 @@ use std::io::{self, Write as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
 
-use super::fencing_config::FencingConfig;
+use crate::config::fencing::FencingConfig;
 
 // From <linux/watchdog.h>.
 const WDIOC_GETSUPPORT: libc::c_ulong = 0x8028_5700;

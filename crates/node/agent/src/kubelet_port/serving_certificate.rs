@@ -26,9 +26,9 @@ use xebec_json::json;
 use xebec_model::certificate_signing_request::{KIND as REQUESTS, status};
 use xebec_transport::{pinned, tls};
 
-use super::port_config::CertificateFiles;
 use crate::clock::Clock;
 use crate::config::AgentConfig;
+use crate::config::kubelet::CertificateFiles;
 use crate::error::AgentError;
 use crate::join::certificate::{CertificateAction, CertificateValidity, issuer_position};
 use crate::join::pki::NodePki;

@@ -19,10 +19,9 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use xebec_apimachinery::object::Object;
 use xebec_files::if_found;
 
+use crate::container_run::{hex_container_id, parse_run_id};
 use crate::data_dir::DataDir;
 use crate::host_mounts;
-use crate::pod::api_status::hex_container_id;
-use crate::pod::container_run::parse_run_id;
 
 /// Where shippers look.
 pub(crate) const HOST_LOGS: &str = "/var/log";

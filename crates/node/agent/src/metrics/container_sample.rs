@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 use xebec_metrics::{Labels, labels};
 use xebec_runtime::{CgroupDetails, CgroupUsage, ContainerState, ContainerUsage, Sandbox};
 
-use crate::pod::container_run::parse_run_id;
-use crate::pod::static_pods::is_static_uid;
+use crate::container_run::parse_run_id;
+use crate::static_uid::is_static_uid;
 
 /// A name, a help text, and how to read the value.
 pub(super) type ContainerMetric = (&'static str, &'static str, fn(&ContainerSample<'_>) -> f64);

@@ -3,7 +3,7 @@
 use xebec_json::{Value, json};
 use xebec_runtime::Sandbox;
 
-use crate::pod::container_run::{is_running, parse_run_id};
+use crate::container_run::{is_running, parse_run_id};
 
 pub(super) fn list(sandboxes: &[Sandbox]) -> Value {
     let pods = sandboxes.iter().filter(|it| it.alive && !it.stopped).map(|pod| {

@@ -20,7 +20,7 @@ use xebec_network_policy::{CLUSTER_POLICIES, NetworkPolicy, PodIdentity};
 
 use super::cluster_policies::{ClusterPolicies, watch_cluster_policies};
 use super::{run_blocking, table};
-use crate::pod::static_pods::is_static_uid;
+use crate::static_uid::is_static_uid;
 
 /// How long a start waits for the rules. It then fails and is retried, so that the pod's status shows the cause.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -7,13 +7,13 @@ use xebec_apimachinery::quantity::Quantity;
 use xebec_json::Value;
 use xebec_runtime::NodeLimits;
 
-use super::eviction_signal::EvictionSignal;
-use super::eviction_thresholds::EvictionConfig;
 use super::host_resources::HostMonitor;
 use super::huge_pages;
 use super::meminfo::total_memory_bytes;
-use super::system_reserved::SystemReserved;
 use crate::config::AgentConfig;
+use crate::config::eviction_signal::EvictionSignal;
+use crate::config::eviction_thresholds::EvictionConfig;
+use crate::config::system_reserved::SystemReserved;
 use crate::error::AgentError;
 
 /// The maximum number of pods on a node.

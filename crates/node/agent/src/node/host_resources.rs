@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use nix::sys::statvfs::statvfs;
 
-use super::eviction_signal::EvictionSignal;
 use super::meminfo;
+use crate::config::eviction_signal::EvictionSignal;
 
 /// The available and the total amount of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -17,8 +17,8 @@ use xebec_runtime::{NodeNetwork, Runtime, WireGuardKey};
 use xebec_service_routes::ipv6_edge::PUBLISHES_IPV6;
 
 use super::addresses::internal_ips;
-use super::network_config::{PodRouting, ROUTING_ANNOTATION};
 use super::wireguard_plan::plan_wireguard;
+use crate::config::network::{PodRouting, ROUTING_ANNOTATION};
 use crate::replicated_devices::DeviceTable;
 
 /// The pause after a failure, which doubles up to the maximum.

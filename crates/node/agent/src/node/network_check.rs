@@ -30,9 +30,9 @@ use xebec_runtime::Runtime;
 
 use self::finding::FailedStep;
 pub(crate) use self::finding::NetworkFinding;
-use super::network_config::ROUTING_ANNOTATION;
+use super::dns::is_dns_server;
+use crate::config::network::ROUTING_ANNOTATION;
 use crate::events::EventRecorder;
-use crate::pod::runtime_spec::dns::is_dns_server;
 
 /// Enough for one repeated SYN.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);

@@ -3,12 +3,25 @@
 
 use xebec_model::ConditionStatus::{self, False, True};
 
+use crate::config::eviction_signal::{EvictionSignal, StarvedResource};
+
 /// A kind of pressure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum PressureKind {
     Memory,
     Disk,
     Pids,
+}
+
+impl EvictionSignal {
+    /// The node condition of this signal.
+    pub(crate) fn kind(self) -> PressureKind {
+        match self.resource() {
+            StarvedResource::Memory => PressureKind::Memory,
+            StarvedResource::EphemeralStorage | StarvedResource::Inodes => PressureKind::Disk,
+            StarvedResource::Pids => PressureKind::Pids,
+        }
+    }
 }
 
 /// The current pressure of a node.

@@ -23,22 +23,21 @@ use xebec_service_routes::host_resolver::HOST_RESOLVER;
 use xebec_service_routes::ipv6_edge::PUBLISHES_IPV6;
 use xebec_service_routes::load_balancer::LINK_NETWORKS;
 use xebec_volume_records::local_disk::LOCAL_DISK_ROOM;
-use xebec_volume_records::replicated::REPLICATION_SUPPORT;
+use xebec_volume_records::replicated::{REPLICATION_SUPPORT, ReplicationSupport};
 
 use super::RUNTIME_HANDLER;
 use super::addresses::{describe_link_networks, find_secondary, internal_ips};
 use super::capacity::{CapacityReader, MAX_PODS, POD_COUNT_RESOURCE};
+use super::disk_room::DiskRoom;
+use super::dns;
 use super::drain_order::DrainOrder;
 use super::kernel::kernel_release;
 use super::network_check::NetworkFinding;
-use super::network_config::{NetworkConfig, ROUTING_ANNOTATION};
 use super::pressure::{NodeCondition, NodePressure};
 use super::required_lists::RequiredLists;
 use crate::clock::Clock;
+use crate::config::network::{NetworkConfig, ROUTING_ANNOTATION};
 use crate::device_plugins::inventory::DeviceInventory;
-use crate::pod::runtime_spec::dns;
-use crate::replication::host_support;
-use crate::volume_folders::disk_room::DiskRoom;
 
 /// How often the status is checked without a change.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -59,6 +58,8 @@ pub(crate) struct NodeReporter {
     pub(crate) client: Client,
     pub(crate) clock: Clock,
     pub(crate) resources: CapacityReader,
+    /// Asked for each report, because an administrator may install DRBD while the node runs.
+    pub(crate) find_replication_support: fn() -> ReplicationSupport,
     pub(crate) health: NodeHealth,
     pub(crate) check_interval: Duration,
 }
@@ -228,7 +229,7 @@ impl NodeReporter {
             ROUTING_ANNOTATION: self.network.routing.as_str(),
             PUBLISHES_IPV6: self.network.publish_ipv6.then_some("true"),
             LOCAL_PATH_ROOT: self.local_path_root.to_string_lossy(),
-            REPLICATION_SUPPORT: host_support::find().annotation(),
+            REPLICATION_SUPPORT: (self.find_replication_support)().annotation(),
             LINK_NETWORKS: describe_link_networks(),
             HOST_RESOLVER: dns::parse(&xebec_runtime::host_resolv_conf()).loopback_resolver(),
         });

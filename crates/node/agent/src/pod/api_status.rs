@@ -1,11 +1,12 @@
 //! Reads the pod status that the API has stored. Unlike a worker's memory, it survives a restart of the
 //! agent.
 
-use sha2::{Digest as _, Sha256};
 use xebec_apimachinery::object::Object;
 use xebec_model::{
     ContainerState, ContainerStatus, container_state, container_state_terminated, container_status, pod,
 };
+
+use crate::container_run::hex_container_id;
 
 /// The status that the API has for a container.
 pub(super) fn find_status<'a>(pod: &'a Object, name: &str) -> Option<&'a ContainerStatus> {
@@ -20,11 +21,6 @@ pub(super) fn state_exit_code(state: &ContainerState) -> Option<i32> {
 /// Whether the API shows a container as running.
 pub(crate) fn is_reported_running(status: &ContainerStatus) -> bool {
     container_status::state::RUNNING.is_set(status)
-}
-
-/// The 64 hex digits that tools expect of a container's ID.
-pub(crate) fn hex_container_id(uid: &str, run: &str) -> String {
-    hex::encode(Sha256::digest(format!("{uid}/{run}")))
 }
 
 /// A run's ID in the API.

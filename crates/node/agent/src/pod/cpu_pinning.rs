@@ -21,9 +21,10 @@ use xebec_runtime::{Runtime, Sandbox};
 
 pub(crate) use self::assignments::exclusive_requests;
 use self::assignments::{CpuAssignments, PodCpus};
-use super::container_run::{has_running_containers, is_running, parse_run_id};
 use crate::config::AgentConfig;
-use crate::node::cpu_topology::{CpuManagerPolicy, CpuSet, CpuTopology, format_cpus};
+use crate::config::cpu_manager_policy::CpuManagerPolicy;
+use crate::container_run::{has_running_containers, is_running, parse_run_id};
+use crate::node::cpu_topology::{CpuSet, CpuTopology, format_cpus};
 use crate::node::host_resources::HostMonitor;
 
 /// The file with the assignments, in the data folder.

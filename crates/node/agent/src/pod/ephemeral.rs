@@ -6,7 +6,7 @@ use xebec_model::{Container, ContainerStatus, container, container_status, pod};
 use xebec_runtime::Sandbox;
 
 use super::api_status::find_status;
-use super::container_run::{active_run, newest_run};
+use crate::container_run::{active_run, newest_run};
 
 fn find_ephemeral<'a>(pod: &'a Object, name: &str) -> Option<&'a Container> {
     pod::spec::EPHEMERAL_CONTAINERS.get(pod).find(|container| container::NAME.get(container) == name)

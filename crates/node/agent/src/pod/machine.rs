@@ -90,8 +90,8 @@ use self::plan::{PodPlan, PodStep};
 use self::restart_policy::effective_restart_policy;
 use self::stop_order::stop_containers;
 use super::api_status::is_final_status_stored;
-use super::container_run::{exit_code, has_running_containers, is_running, newest_run};
 use super::ephemeral::earlier_run;
+use crate::container_run::{exit_code, has_running_containers, is_running, newest_run};
 
 /// Seconds between SIGTERM and SIGKILL, unless the pod sets them.
 const DEFAULT_GRACE_SECONDS: i64 = 30;

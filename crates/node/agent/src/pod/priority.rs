@@ -5,8 +5,8 @@ use xebec_apimachinery::object::Object;
 use xebec_model::pod;
 use xebec_model::pod::SYSTEM_PRIORITIES;
 
-use super::static_pods::is_static_pod;
 use crate::node::drain_order::DrainStage;
+use crate::static_uid::is_static_pod;
 
 /// The lowest priority that counts as critical.
 const MIN_CRITICAL_PRIORITY: i64 = 2_000_000_000;

@@ -24,9 +24,9 @@ use self::allocator::ResizeRefusal;
 use self::pod_size::PodSize;
 use self::totals::PodTotals;
 use super::api_status::reported_running;
-use super::container_run::active_run;
 use super::model::BoundPod;
 use super::runtime_spec::resources::effective_resources;
+use crate::container_run::active_run;
 
 /// What a worker knows about the size of its pod.
 #[derive(Default)]

@@ -1,7 +1,7 @@
 //! Translates a pod into the runtime's specs: one for its sandbox, and one for each run of a container.
 
 pub(crate) mod container;
-pub(crate) mod dns;
+mod dns;
 pub(crate) mod node_policy;
 mod oom;
 pub(super) mod resources;

@@ -17,13 +17,13 @@ use xebec_apimachinery::object::Object;
 use xebec_client::{Change, ListState};
 use xebec_model::pod;
 
-use super::container_run::has_running_containers;
 use super::model::{DesiredPod, EvictionVictim, WorkerMessage, pod_without_spec};
-use super::static_pods::{is_static_pod, is_static_uid};
 use super::status::reporter::StatusReporter;
 use super::worker::factory::WorkerFactory;
+use crate::container_run::has_running_containers;
 use crate::data_dir::DataDir;
 use crate::node::system_pods::OutdatedRun;
+use crate::static_uid::{is_static_pod, is_static_uid};
 
 /// The length of a worker's message queue.
 pub(super) const MESSAGE_QUEUE_LEN: usize = 64;

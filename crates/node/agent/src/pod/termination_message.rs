@@ -10,8 +10,8 @@ use std::os::unix::fs::PermissionsExt;
 use xebec_model::{Container, TerminationMessagePolicy, container, pod};
 use xebec_runtime::{ContainerPhase, ContainerState, Mount};
 
-use super::container_run::parse_run_id;
 use super::model::BoundPod;
+use crate::container_run::parse_run_id;
 use crate::data_dir::DataDir;
 use crate::logs;
 use crate::logs::kubelet_layout::KubeletLogLayout;

@@ -36,7 +36,6 @@ use self::faults::{FaultCause, WorkerFault};
 use self::resizing::RESIZE_RETRY_INTERVAL;
 use self::tasks::PodTasks;
 use self::without_master::RecordedPod;
-use super::container_run::all_runs;
 use super::machine::history::{PodFailure, PodHistory};
 use super::machine::plan::PodStep;
 use super::machine::start_failure::StartFailure;
@@ -48,6 +47,7 @@ use super::status::last_reported::LastReportedStatus;
 use super::status::reporter::StatusReporter;
 use super::volumes::has_external_volumes;
 use super::{machine, status};
+use crate::container_run::all_runs;
 use crate::logs::kubelet_layout::KubeletLogLayout;
 
 /// The pause after a failed step.

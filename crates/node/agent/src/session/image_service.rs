@@ -21,7 +21,7 @@ use xebec_runtime::image::ImageStore;
 
 use self::kept_archives::KeptArchives;
 use crate::config::AgentConfig;
-use crate::node::eviction_thresholds::EvictionConfig;
+use crate::config::eviction_thresholds::EvictionConfig;
 
 /// The archive, and its layers after the usual compression.
 const MIN_SPACE_FACTOR: u64 = 4;

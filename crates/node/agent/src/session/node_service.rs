@@ -23,9 +23,9 @@ use xebec_transport::error::to_status;
 
 use self::stream_quota::StreamQuota;
 use crate::clock::Clock;
+use crate::container_run::{active_run, all_runs};
 use crate::data_dir::DataDir;
-use crate::pod::container_run::{active_run, all_runs};
-use crate::pod::static_pods::api_uid;
+use crate::static_uid::api_uid;
 
 /// The number of messages in a stream's buffer.
 const STREAM_BUFFER: usize = 16;

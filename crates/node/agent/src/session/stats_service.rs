@@ -15,10 +15,10 @@ use xebec_runtime::{CgroupUsage, ContainerUsage, Runtime};
 use xebec_traffic::TrafficQuery;
 
 use super::unavailable;
+use crate::container_run::parse_run_id;
 use crate::metrics::{MetricsPath, NodeMetrics, UNKNOWN_PATH};
 use crate::node::host_usage::node_usage;
-use crate::pod::container_run::parse_run_id;
-use crate::pod::static_pods::api_uid;
+use crate::static_uid::api_uid;
 use crate::traffic::TrafficRecorder;
 
 /// The time between the two samples.

@@ -16,8 +16,8 @@ use xebec_volume_records::local_path::{EARLIER_CLAIM, LOCAL_PATH_NODE, LOCAL_PAT
 
 use super::test_cluster::TestCluster;
 use super::volumes::{mounts, run_pod, source, spec_with_volume};
+use crate::config::eviction_signal::EvictionSignal;
 use crate::host_mounts;
-use crate::node::eviction_signal::EvictionSignal;
 
 /// Stores a claim and the PersistentVolume `pv-NAME` that is bound to it.
 pub(super) fn put_bound_claim(cluster: &TestCluster, name: &str, mut spec: Value) {

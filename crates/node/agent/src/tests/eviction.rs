@@ -8,9 +8,9 @@ use xebec_runtime::fake::Behavior;
 
 use super::claims::{run_with_local_path, update};
 use super::test_cluster::{TestCluster, single_container};
+use crate::config::eviction_signal::EvictionSignal;
+use crate::container_run::has_running_containers;
 use crate::data_dir::DataDir;
-use crate::node::eviction_signal::EvictionSignal;
-use crate::pod::container_run::has_running_containers;
 
 const MIB: u64 = 1 << 20;
 

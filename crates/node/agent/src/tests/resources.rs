@@ -7,7 +7,7 @@ use xebec_runtime::{HugePageLimit, LogRotation, Resources};
 use super::fake_sysfs;
 use super::test_cluster::{TestCluster, single_container};
 use crate::config::AgentConfig;
-use crate::node::cpu_topology::CpuManagerPolicy;
+use crate::config::cpu_manager_policy::CpuManagerPolicy;
 
 const ALL_CPUS: &str = "0,1,2,3,4,5,6,7";
 

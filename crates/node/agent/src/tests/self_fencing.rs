@@ -13,7 +13,7 @@ use xebec_runtime::fake::Behavior;
 use super::test_cluster::{TestCluster, single_container};
 use crate::FencingConfig;
 use crate::config::AgentConfig;
-use crate::pod::container_run::has_running_containers;
+use crate::container_run::has_running_containers;
 
 /// A node with a lease of 30 seconds, the pod `db-0` of a StatefulSet, and the pod `web`.
 struct FencingNode {

@@ -310,7 +310,7 @@ async fn succeeded_container_does_not_run_again_in_a_new_sandbox() {
         (
             &json!("Completed"),
             &json!(0),
-            &json!(format!("xebec://{}", crate::pod::api_status::hex_container_id(&uid, "once.0")))
+            &json!(format!("xebec://{}", crate::container_run::hex_container_id(&uid, "once.0")))
         )
     );
     cluster.runtime.exit(&uid, "web.1", 0, false);

@@ -18,10 +18,10 @@ use xebec_runtime::fake::FakeRuntime;
 
 use crate::clock::Clock;
 use crate::config::AgentConfig;
+use crate::config::eviction_signal::EvictionSignal;
+use crate::config::eviction_thresholds::EvictionConfig;
 use crate::drain::requests::DrainRequests;
 use crate::node::drain_order::ShutdownWindow;
-use crate::node::eviction_signal::EvictionSignal;
-use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::host_resources::{HostMonitor, HostResources, ResourceLevel};
 use crate::run::{self, PodTasks};
 use crate::session::node_service::NodeService;

@@ -11,7 +11,7 @@ use xebec_model::pod;
 use xebec_runtime::{Runtime, Sandbox};
 use xebec_traffic::{ServerCounts, SystemServer};
 
-use crate::pod::container_run::is_running;
+use crate::container_run::is_running;
 
 pub(super) struct RunningServer {
     pub(super) kind: SystemServer,

@@ -11,7 +11,7 @@ use xebec_model::container;
 use xebec_model::pod::spec;
 use xebec_runtime::{ContainerPhase, Runtime};
 
-use crate::pod::container_run::all_runs;
+use crate::container_run::all_runs;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_TIMEOUT: Duration = Duration::from_secs(3600);

@@ -5,51 +5,14 @@
 
 use std::io;
 
-use xebec_apimachinery::quantity::Quantity;
 use xebec_volume_records::local_disk::FolderContent;
 
 use super::VolumeFolders;
 use super::plan::{FolderInventory, LocalVolume};
 use super::store::VolumeFolder;
+use crate::node::disk_room::DiskRoom;
 use crate::pod::volumes::VolumeError;
 use crate::pod::volumes::local_disk::{is_supported, reserved_bytes};
-
-/// A node offers this much less than it has, in percent. It reports anew once that margin is used up, or has doubled.
-const MARGIN_PERCENT: u64 = 5;
-
-/// What a node tells the scheduler.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum DiskRoom {
-    /// The stored figure stays until the node has measured.
-    #[default]
-    Unknown,
-    /// The host lacks the programs or the module.
-    Unsupported,
-    Mebibytes(u64),
-}
-
-impl DiskRoom {
-    /// The report that follows a measurement. A disk in normal use changes it rarely.
-    fn after_measuring(self, room_bytes: u64) -> Self {
-        let room = room_bytes >> 20;
-        let margin = room * MARGIN_PERCENT / 100;
-        match self {
-            Self::Mebibytes(offered) if (room - 2 * margin..=room).contains(&offered) => self,
-            _ => Self::Mebibytes(room - margin),
-        }
-    }
-
-    /// The value of the Node's annotation, as in a merge patch. `None` leaves it as it is.
-    pub(crate) fn annotation(self) -> Option<xebec_json::Value> {
-        match self {
-            Self::Unknown => None,
-            Self::Unsupported => Some(xebec_json::Value::Null),
-            Self::Mebibytes(room) => {
-                Some(Quantity::from_bytes(i64::try_from(room << 20).ok()?).to_string().into())
-            }
-        }
-    }
-}
 
 impl VolumeFolders {
     /// Makes room for the disks that the leader has promised, and measures what is left.
@@ -112,20 +75,5 @@ impl VolumeFolders {
     fn usable_bytes(&self) -> io::Result<u64> {
         let existing = self.root().ancestors().find(|folder| folder.exists());
         self.eviction.usable_disk_bytes(existing.unwrap_or(self.root()))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_node_never_offers_more_than_it_has_and_ignores_small_changes() {
-        let mut room = DiskRoom::Unknown;
-        let offers = [1000, 960, 1040, 940, 1100, 0].map(|mebibytes: u64| {
-            room = room.after_measuring(mebibytes << 20);
-            room
-        });
-        assert_eq!(offers, [950, 950, 950, 893, 1045, 0].map(DiskRoom::Mebibytes));
     }
 }

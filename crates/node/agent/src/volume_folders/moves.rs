@@ -26,7 +26,7 @@ use xebec_volume_records::local_disk::{FolderContent, IMAGE_FILE};
 use super::plan::{FolderInventory, FolderStep, LocalVolume};
 use super::store::{FolderOwner, VolumeFolder};
 use super::{VolumeFolders, blocking};
-use crate::node::eviction_thresholds::EvictionConfig;
+use crate::config::eviction_thresholds::EvictionConfig;
 use crate::pod::volumes::VolumeError;
 use crate::pod::volumes::local_disk::{self, NewImage};
 

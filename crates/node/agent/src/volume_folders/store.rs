@@ -20,11 +20,11 @@ use serde::{Deserialize, Serialize};
 use xebec_files::{create_folder, if_found, rename_durably, sync_folder, write_durably};
 use xebec_volume_records::local_disk::FolderContent;
 
+use crate::data_dir::INCOMING;
 use crate::host_mounts;
 
 const OWNERS: &str = ".owners";
 const KEPT: &str = ".kept";
-pub(crate) const INCOMING: &str = ".incoming";
 
 /// The claim whose data a folder has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -19,9 +19,9 @@ use xebec_json::json;
 use xebec_runtime::image::{Credentials, ImageName};
 use xebec_shares::KeyedLocks;
 
-pub(crate) use self::config::CredentialProviderPaths;
 use self::config::{ProviderSpec, parse_duration};
 use super::keyring::{DockerAuth, Keyring, RegistryPattern};
+use crate::config::credential_provider::CredentialProviderPaths;
 
 /// As for the kubelet.
 const TIMEOUT: Duration = Duration::from_secs(60);

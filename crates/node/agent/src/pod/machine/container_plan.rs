@@ -13,8 +13,8 @@ use super::lost_sandbox;
 use super::plan::{PodPlan, PodStep};
 use super::restart_policy::{effective_restart_policy, restarts_after};
 use super::succession::HANDOVER_TIME;
+use crate::container_run::{active_run, all_runs, exit_code, is_running, newest_run};
 use crate::pod::api_status::find_status;
-use crate::pod::container_run::{active_run, all_runs, exit_code, is_running, newest_run};
 
 /// The inputs for the plan of one container.
 #[derive(Clone, Copy)]

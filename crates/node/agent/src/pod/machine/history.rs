@@ -10,7 +10,7 @@ use xebec_runtime::{ContainerPhase, Sandbox};
 use super::backoff::{BACKOFF_RESET_AFTER, MISSING_INPUT_DELAY, backoff, time_after};
 use super::outdated_shim::ShimStop;
 use super::start_failure::StartFailure;
-use crate::pod::container_run::{all_runs, newest_run};
+use crate::container_run::{all_runs, newest_run};
 
 /// What the worker remembers about its pod. Runs are keyed by their ID.
 #[derive(Clone, Debug, Default)]

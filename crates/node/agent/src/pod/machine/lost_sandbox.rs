@@ -6,8 +6,8 @@ use xebec_model::{Container, RestartPolicy, container, container_status, pod};
 use xebec_runtime::Sandbox;
 
 use super::restart_policy::{effective_restart_policy, restarts_after};
+use crate::container_run::{exit_code, newest_run};
 use crate::pod::api_status::{find_status, is_reported_running, state_exit_code};
-use crate::pod::container_run::{exit_code, newest_run};
 
 /// How a container's last run ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use xebec_model::pod;
 use super::history::{PendingStop, PodFailure, PodHistory, PreStopState};
 use super::plan::SideEffect;
 use super::restart_policy::restarts_on_failure;
-use crate::pod::container_run::parse_run_id;
+use crate::container_run::parse_run_id;
 use crate::pod::model::{EvictionCause, WorkerMessage};
 
 /// The shortest grace period of an evicted pod, for a node that needs the resources now.

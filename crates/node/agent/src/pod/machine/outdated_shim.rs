@@ -20,7 +20,7 @@ use super::plan::{PodPlan, PodStep, SideEffect};
 use super::review::PodFacts;
 use super::spec_grace_seconds;
 use super::stop_order::stop_containers;
-use crate::pod::container_run::{has_running_containers, is_running};
+use crate::container_run::{has_running_containers, is_running};
 
 /// The pause after the last exit, in which the worker reports the status. Once the sandbox is removed, only the
 /// status tells which containers have completed.

@@ -9,8 +9,8 @@ use xebec_runtime::Sandbox;
 
 use super::history::{PodDrain, PodFailure, PodHistory};
 use super::lost_sandbox::pod_continues;
+use crate::container_run::{has_running_containers, is_running, parse_run_id};
 use crate::node::drain_order::{DrainOrder, DrainStage};
-use crate::pod::container_run::{has_running_containers, is_running, parse_run_id};
 use crate::pod::model::find_regular_container;
 
 impl PodHistory {

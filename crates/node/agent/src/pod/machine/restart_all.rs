@@ -10,8 +10,8 @@ use super::backoff::time_after;
 use super::history::PodHistory;
 use super::plan::{KILL_RETRY_INTERVAL, PodPlan, PodStep};
 use super::restart_policy::matching_action;
+use crate::container_run::{exit_code, is_running, newest_run};
 use crate::pod::api_status::container_id;
-use crate::pod::container_run::{exit_code, is_running, newest_run};
 
 const RESTART_ALL_ACTION: &str = "RestartAllContainers";
 /// The reason why a container waits for its next run.

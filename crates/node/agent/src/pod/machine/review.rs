@@ -14,11 +14,11 @@ use super::history::{ImagePull, PendingStop, PodFailure, PodHistory};
 use super::plan::SideEffect;
 use super::restart_policy::effective_restart_policy;
 use super::{active_deadline, deletion_grace_seconds};
+use crate::container_run::{active_run, all_runs, is_outdated, is_running, newest_run, parse_run_id};
 use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
 use crate::pod::admission::node_pressure::pressure_rejection;
 use crate::pod::api_status::{is_final_status_stored, reported_running};
-use crate::pod::container_run::{active_run, all_runs, is_outdated, is_running, newest_run, parse_run_id};
 use crate::pod::model::{InitialProbeState, MAX_MESSAGE_BYTES, find_image_volume};
 use crate::pod::priority::{drain_stage, is_critical};
 

@@ -12,7 +12,7 @@ use xebec_runtime::{ContainerState, Sandbox};
 use super::backoff::time_after;
 use super::history::PodHistory;
 use super::plan::{KILL_RETRY_INTERVAL, PodPlan, PodStep};
-use crate::pod::container_run::{is_running, parse_run_id};
+use crate::container_run::{is_running, parse_run_id};
 
 /// Stops every running container: SIGTERM first, SIGKILL after the grace period.
 pub(super) fn stop_containers(

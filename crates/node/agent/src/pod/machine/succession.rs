@@ -17,8 +17,8 @@ use xebec_runtime::Sandbox;
 use super::backoff::time_after;
 use super::history::{PendingStop, PodHistory, PreStopState};
 use super::plan::SideEffect;
+use crate::container_run::{all_runs, is_running, newest_run, parse_run_id};
 use crate::node::system_pods::is_system_pod;
-use crate::pod::container_run::{all_runs, is_running, newest_run, parse_run_id};
 
 /// How long a proxy runs beside a successor that does not take its sockets.
 pub(super) const HANDOVER_TIME: Duration = Duration::from_secs(15);

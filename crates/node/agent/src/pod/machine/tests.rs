@@ -13,9 +13,9 @@ use super::plan::SideEffect;
 use super::review::PodFacts;
 use super::start_failure::StartFailure;
 use super::*;
+use crate::container_run::{is_outdated, run_id};
 use crate::node::drain_order::{DrainOrder, DrainStage};
 use crate::node::pressure::PressureKind;
-use crate::pod::container_run::{is_outdated, run_id};
 
 fn pod(policy: &str) -> Object {
     Object::from_typed(&json!({

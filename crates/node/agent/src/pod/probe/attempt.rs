@@ -15,7 +15,7 @@ use xebec_runtime::{Runtime, RuntimeError};
 
 use super::success::ProbeSuccess;
 use super::{grpc, http};
-use crate::metrics::pod_counters::PodCounters;
+use crate::pod::counters::PodCounters;
 
 /// The run that a probe or a hook acts on, and the address of its pod.
 #[derive(Clone)]

@@ -20,8 +20,8 @@ use crate::data_dir::DataDir;
 use crate::node::addresses::NodeAddresses;
 use crate::node::capacity::CapacityReader;
 use crate::pod::model::BoundPod;
-use crate::pod::static_pods::is_static_uid;
 use crate::pod::volumes::RestartRecords;
+use crate::static_uid::is_static_uid;
 
 /// Each `fileKeyRef` reads a file of up to 1 MiB.
 const MAX_FILE_REFERENCES: usize = 1024;

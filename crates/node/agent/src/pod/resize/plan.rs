@@ -9,7 +9,7 @@ use xebec_runtime::{Resources, Sandbox};
 
 use super::totals::PodTotals;
 use super::{PodSizing, RunSize};
-use crate::pod::container_run::active_run;
+use crate::container_run::active_run;
 use crate::pod::model::BoundPod;
 
 /// One action of a resize.

@@ -7,55 +7,17 @@
 //! [relay](xebec_service_routes::host_resolver), and other pods get the DNS servers.
 
 use std::fmt::Write as _;
-use std::net::IpAddr;
 
 use xebec_apimachinery::ip::IpFamily;
 use xebec_apimachinery::object::Object;
 use xebec_model::{DnsPolicy, PodDnsConfig, pod, pod_dns_config, pod_dns_config_option};
 use xebec_service_routes::host_resolver::relay_address;
 
+use crate::node::dns::{ResolvConf, is_dns_server, parse};
+
 /// The limits of common resolvers; further entries are dropped.
 const MAX_NAMESERVERS: usize = 3;
 const MAX_SEARCHES: usize = 32;
-
-/// The contents of a `resolv.conf`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ResolvConf {
-    pub(crate) nameservers: Vec<String>,
-    searches: Vec<String>,
-    options: Vec<String>,
-}
-
-impl ResolvConf {
-    /// Whether a name ends with a search domain from outside the cluster, so that a resolver may have made it up.
-    pub(crate) fn may_have_extended(&self, name: &str) -> bool {
-        let zone = self.searches.iter().find_map(|domain| domain.strip_prefix("svc."));
-        let mut outside =
-            self.searches.iter().filter(|domain| zone.is_none_or(|zone| !domain.ends_with(zone)));
-        outside.any(|domain| {
-            let domain = domain.trim_end_matches('.').to_ascii_lowercase();
-            name.strip_suffix(&domain).is_some_and(|rest| rest.ends_with('.'))
-        })
-    }
-
-    /// The first nameserver, if all are on loopback.
-    pub(crate) fn loopback_resolver(&self) -> Option<IpAddr> {
-        let mut addresses = self.nameservers.iter().filter_map(|text| text.parse::<IpAddr>().ok());
-        if addresses.clone().all(|address| address.is_loopback()) { addresses.next() } else { None }
-    }
-
-    /// The complete names that a resolver tries, in its order.
-    pub(crate) fn candidates(&self, name: &str) -> Vec<String> {
-        if let Some(absolute) = name.strip_suffix('.') {
-            return vec![absolute.to_owned()];
-        }
-        let dots =
-            self.options.iter().find_map(|option| option.strip_prefix("ndots:")?.parse().ok()).unwrap_or(1);
-        let mut names: Vec<String> = self.searches.iter().map(|domain| format!("{name}.{domain}")).collect();
-        names.insert(if name.matches('.').count() >= dots { 0 } else { names.len() }, name.to_owned());
-        names
-    }
-}
 
 /// Returns the text of the file, or `None` to use the host's file unchanged.
 pub(super) fn resolv_conf(pod: &Object, domain: &str, server: Option<&str>, host: &str) -> Option<String> {
@@ -80,29 +42,10 @@ pub(super) fn resolv_conf(pod: &Object, domain: &str, server: Option<&str>, host
     Some(format_resolv_conf(&resolver))
 }
 
-/// Whether a pod is one of the cluster's DNS servers: a built-in one, or a replacement.
-pub(crate) fn is_dns_server(pod: &Object) -> bool {
-    pod.namespace() == "kube-system" && pod.labels().any(|label| label == ("k8s-app", "kube-dns"))
-}
-
 fn cluster_resolv_conf(namespace: &str, domain: &str, server: &str, host: &ResolvConf) -> ResolvConf {
     let mut searches = vec![format!("{namespace}.svc.{domain}"), format!("svc.{domain}"), domain.to_owned()];
     searches.extend(host.searches.iter().cloned());
     ResolvConf { nameservers: vec![server.to_owned()], searches, options: vec!["ndots:5".to_owned()] }
-}
-
-pub(crate) fn parse(text: &str) -> ResolvConf {
-    let mut resolver = ResolvConf::default();
-    for line in text.lines() {
-        let mut words = line.split_whitespace().map(str::to_owned);
-        match words.next().as_deref() {
-            Some("nameserver") => resolver.nameservers.extend(words.next()),
-            Some("search") => resolver.searches = words.collect(),
-            Some("options") => resolver.options.extend(words),
-            _ => {}
-        }
-    }
-    resolver
 }
 
 /// Adds the pod's own settings. Its options replace options of the same name.
@@ -143,8 +86,9 @@ fn format_resolv_conf(resolver: &ResolvConf) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use xebec_json::{Value, json};
+
+    use super::*;
 
     const HOST: &str = "# made by hand\nsearch example.org\nnameserver 192.0.2.53\noptions edns0 ndots:1\n";
     const CLUSTER: &str = "search shop.svc.cluster.local svc.cluster.local cluster.local example.org\n\

@@ -11,7 +11,7 @@ use xebec_kinds::{decoding, metadata, resource_table};
 use xebec_model::{object, pod};
 use xebec_schema::text_format::{json, yaml};
 
-use super::UID_PREFIX;
+use crate::static_uid::UID_PREFIX;
 
 /// The size limit of a file, and of what its YAML expands to.
 pub(super) const MAX_MANIFEST_BYTES: usize = 1 << 20;

@@ -12,10 +12,10 @@ use xebec_model::object::metadata;
 use xebec_model::well_known::MIRROR_POD;
 use xebec_model::{node, pod};
 
-use super::mirrored_uid;
 use crate::clock::Clock;
 use crate::pod::status;
 use crate::pod::worker::factory::WorkerFactory;
+use crate::static_uid::mirrored_uid;
 
 const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after a failed write.

@@ -12,13 +12,13 @@ use xebec_host::wakeups::next_tick;
 use xebec_model::object;
 
 use super::folder::ManifestFolder;
-use super::is_static_uid;
 use super::mirror::MirrorSync;
 use crate::config::AgentConfig;
 use crate::pod::model::{DesiredPod, pod_without_spec};
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::supervisor::MESSAGE_QUEUE_LEN;
 use crate::pod::worker::factory::WorkerFactory;
+use crate::static_uid::is_static_uid;
 
 /// How often the folder is read.
 const READ_INTERVAL: Duration = Duration::from_secs(1);

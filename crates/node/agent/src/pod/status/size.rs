@@ -8,7 +8,7 @@ use xebec_model::{
 };
 
 use super::input::StatusInput;
-use crate::pod::container_run::active_run;
+use crate::container_run::active_run;
 use crate::pod::resize::totals::PodTotals;
 
 const PENDING: &str = "PodResizePending";

@@ -24,7 +24,7 @@ use super::external::records::{VolumeBackend, VolumeRecord, VolumeRecords};
 use crate::data_dir::DataDir;
 use crate::host_mounts;
 use crate::plugins::kubelet_dir::reaches_pod_folders;
-use crate::pod::static_pods::mirrored_uid;
+use crate::static_uid::mirrored_uid;
 
 /// For each pod. The kernel allows a host 100,000 mounts.
 const MAX_SHOWN_VOLUMES: usize = 256;

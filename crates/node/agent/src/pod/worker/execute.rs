@@ -15,21 +15,21 @@ use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 
 use super::hooks::LifecycleHook;
 use super::{PodWorker, endpoint_drain};
+use crate::container_run::{has_running_containers, parse_run_id, run_id};
 use crate::events::EventRecorder;
 use crate::node::system_pods::is_system_pod;
 use crate::pod::admission::isolation::{self, PodRejection};
 use crate::pod::admission::{host_ports, runtime_class};
-use crate::pod::container_run::{has_running_containers, parse_run_id, run_id};
 use crate::pod::machine::history::{FailedStart, PreStopState};
 use crate::pod::machine::plan::PodStep;
 use crate::pod::model::{BoundPod, DesiredPod, MAX_MESSAGE_BYTES, WorkerMessage, find_regular_container};
 use crate::pod::references::environment::EnvError;
 use crate::pod::resize::totals::PodTotals;
 use crate::pod::runtime_spec::start_error::StartError;
-use crate::pod::static_pods::is_static_uid;
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::termination_message;
 use crate::pod::volumes::has_external_volumes;
+use crate::static_uid::is_static_uid;
 
 /// How long the set-up of a deleted pod may go on. A mount that works ends in this time, so its unmount does
 /// not overtake it.

@@ -1,7 +1,6 @@
 //! Creates pod workers, so that the supervisor need not know what a worker depends on.
 
 use std::collections::BTreeMap;
-
 use std::sync::Arc;
 
 use tokio::sync::{mpsc, watch};
@@ -17,12 +16,12 @@ use super::{PodWorker, pod_span};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::events::EventRecorder;
-use crate::metrics::pod_counters::PodCounters;
 use crate::network_policy::start_gate::StartGate;
 use crate::node::addresses::NodeAddresses;
 use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
 use crate::node::start_permit::StartPermit;
+use crate::pod::counters::PodCounters;
 use crate::pod::images::credential_providers::CredentialProviders;
 use crate::pod::machine::history::PodHistory;
 use crate::pod::model::{DesiredPod, WorkerMessage};

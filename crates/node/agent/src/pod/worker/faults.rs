@@ -14,7 +14,7 @@ use xebec_model::{ConditionStatus, PodPhase, PodStatus, pod_status};
 use xebec_runtime::RuntimeError;
 
 use super::{PodWorker, RETRY_INTERVAL, SyncOutcome};
-use crate::pod::container_run::is_running;
+use crate::container_run::is_running;
 use crate::pod::machine::backoff::backoff;
 use crate::pod::machine::deletion_grace_seconds;
 

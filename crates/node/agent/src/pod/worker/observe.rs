@@ -7,13 +7,13 @@ use xebec_model::proxy_pod::is_proxy_pod;
 use xebec_runtime::Sandbox;
 
 use super::PodWorker;
-use crate::pod::container_run::has_running_containers;
+use crate::container_run::has_running_containers;
 use crate::pod::machine::plan::SideEffect;
 use crate::pod::machine::review::PodFacts;
 use crate::pod::machine::succession::is_deleted_proxy;
 use crate::pod::model::{BoundPod, WorkerMessage};
-use crate::pod::static_pods::is_static_uid;
 use crate::pod::termination_message::read_message;
+use crate::static_uid::is_static_uid;
 
 impl PodWorker {
     /// Brings the history and the tasks up to date. Returns the time for the plan.

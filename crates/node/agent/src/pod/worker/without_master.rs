@@ -7,7 +7,7 @@ use xebec_apimachinery::object::Object;
 use xebec_model::PullPolicy;
 
 use super::PodWorker;
-use crate::pod::static_pods::is_static_uid;
+use crate::static_uid::is_static_uid;
 
 /// What a worker has written to the record last.
 pub(super) struct RecordedPod {

@@ -12,8 +12,8 @@ use xebec_rpc::v1;
 use xebec_runtime::Runtime;
 
 use super::{NodeService, PodRef, ResponseStream, STREAM_BUFFER, invalid_argument, resolve_container};
+use crate::container_run::{is_running, newest_run, run_id};
 use crate::logs;
-use crate::pod::container_run::{is_running, newest_run, run_id};
 
 impl NodeService {
     pub(super) async fn send_logs(

@@ -15,8 +15,8 @@ use xebec_rpc::v1::probe_response::Outcome;
 use xebec_rpc::v1::{ProbeRequest, ProbeResponse};
 
 use super::{NodeService, PodRef, invalid_argument, runtime_status};
+use crate::node::dns::{self, ResolvConf};
 use crate::pod::probe::speaks_tls;
-use crate::pod::runtime_spec::dns::{self, ResolvConf};
 
 /// Enough for one repeated SYN.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);

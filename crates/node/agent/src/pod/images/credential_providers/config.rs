@@ -1,22 +1,14 @@
 //! Reads the kubelet's `CredentialProviderConfig`.
 
 use std::io;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use xebec_files::text_file;
 
+use crate::config::credential_provider::CredentialProviderPaths;
 use crate::error::AgentError;
-
-/// `[image_credential_provider]` of a node's configuration.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct CredentialProviderPaths {
-    pub(super) config: PathBuf,
-    pub(super) bin_dir: PathBuf,
-}
 
 #[derive(Deserialize)]
 struct ProviderFile {

@@ -41,13 +41,12 @@ use super::mount_program::{self, HostMount};
 use super::records::{VolumeBackend, VolumeRecord, VolumeRecords};
 use super::request::VolumeRequest;
 use super::use_marks::missing_data;
-use crate::data_dir::DataDir;
+use crate::config::eviction_thresholds::EvictionConfig;
+use crate::data_dir::{DataDir, INCOMING};
 use crate::host_mounts;
-use crate::node::eviction_thresholds::EvictionConfig;
 use crate::plugins::kubelet_dir::KubeletDir;
 use crate::pod::volumes::error::VolumeError;
 use crate::replicated_devices::ReplicatedDevices;
-use crate::volume_folders::store::INCOMING;
 
 const PROGRAMS: [&str; 5] = ["mkfs.ext4", "e2fsck", "resize2fs", "losetup", "flock"];
 

@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 use xebec_files::{if_found, rename_durably};
 use xebec_volume_records::local_disk::{FolderContent, IMAGE_FILE};
 
-use crate::node::eviction_thresholds::EvictionConfig;
+use crate::config::eviction_thresholds::EvictionConfig;
 use crate::pod::volumes::external::host_program;
 
 pub(crate) const DATA_FOLDER: &str = "data";

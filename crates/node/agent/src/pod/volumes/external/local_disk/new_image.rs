@@ -9,8 +9,8 @@ use xebec_files::rename_durably;
 use xebec_volume_records::local_disk::{FolderContent, IMAGE_FILE};
 
 use super::{DATA_FOLDER, disk_image, size_bytes};
+use crate::config::eviction_thresholds::EvictionConfig;
 use crate::host_mounts;
-use crate::node::eviction_thresholds::EvictionConfig;
 use crate::pod::volumes::error::VolumeError;
 use crate::pod::volumes::external::mount_program::HostMount;
 

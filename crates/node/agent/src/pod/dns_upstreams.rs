@@ -8,8 +8,8 @@ use xebec_client::Cache;
 use xebec_host::wakeups::next_tick;
 use xebec_runtime::{Runtime, host_resolv_conf};
 
-use crate::pod::runtime_spec::dns::is_dns_server;
-use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
+use super::runtime_spec::sandbox::SandboxSpecBuilder;
+use crate::node::dns::is_dns_server;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 

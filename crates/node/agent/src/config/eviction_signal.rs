@@ -2,8 +2,6 @@
 
 use serde::Deserialize;
 
-use super::pressure::PressureKind;
-
 /// An eviction signal. Signals are handled in this order: a memory shortage is the most urgent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub(crate) enum EvictionSignal {
@@ -39,15 +37,6 @@ impl EvictionSignal {
             Self::NodeFs | Self::ImageFs => StarvedResource::EphemeralStorage,
             Self::NodeFsInodes | Self::ImageFsInodes => StarvedResource::Inodes,
             Self::Pids => StarvedResource::Pids,
-        }
-    }
-
-    /// The node condition of this signal.
-    pub(crate) fn kind(self) -> PressureKind {
-        match self.resource() {
-            StarvedResource::Memory => PressureKind::Memory,
-            StarvedResource::EphemeralStorage | StarvedResource::Inodes => PressureKind::Disk,
-            StarvedResource::Pids => PressureKind::Pids,
         }
     }
 

@@ -1,5 +1,6 @@
 //! Container runs. A run is one execution of a container. Its ID in the runtime is `CONTAINER.ATTEMPT`.
 
+use sha2::{Digest as _, Sha256};
 use xebec_model::{Container, container};
 use xebec_runtime::{ContainerPhase, ContainerState, Sandbox};
 
@@ -12,6 +13,11 @@ pub(crate) fn run_id(container: &str, attempt: u32) -> String {
 pub(crate) fn parse_run_id(id: &str) -> Option<(&str, u32)> {
     let (container, attempt) = id.rsplit_once('.')?;
     Some((container, attempt.parse().ok()?))
+}
+
+/// The 64 hex digits that tools expect of a container's ID.
+pub(crate) fn hex_container_id(uid: &str, run: &str) -> String {
+    hex::encode(Sha256::digest(format!("{uid}/{run}")))
 }
 
 /// The runs in a sandbox, each with its container and its attempt.
@@ -35,7 +41,7 @@ pub(crate) fn active_run<'a>(sandbox: Option<&'a Sandbox>, container: &str) -> O
 }
 
 /// The run of a container with this attempt number.
-pub(super) fn find_run<'a>(
+pub(crate) fn find_run<'a>(
     sandbox: Option<&'a Sandbox>,
     container: &str,
     attempt: u32,
@@ -53,7 +59,7 @@ pub(crate) fn has_running_containers(sandbox: &Sandbox) -> bool {
 }
 
 /// The exit code of a run; `None` while it is running.
-pub(super) fn exit_code(state: &ContainerState) -> Option<i32> {
+pub(crate) fn exit_code(state: &ContainerState) -> Option<i32> {
     match state.phase {
         ContainerPhase::Exited { code, .. } => Some(code),
         ContainerPhase::Running => None,

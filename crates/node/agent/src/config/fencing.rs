@@ -34,18 +34,18 @@ impl FencingConfig {
         Ok(())
     }
 
-    pub(super) fn lease_length(&self) -> Duration {
+    pub(crate) fn lease_length(&self) -> Duration {
         Duration::from_secs(self.timeout_seconds.into())
     }
 
     /// How often the lease is renewed and the watchdog is fed.
-    pub(super) fn interval(&self) -> Duration {
+    pub(crate) fn interval(&self) -> Duration {
         self.lease_length() / 10
     }
 
     /// The time from a renewal until the pods are gone for certain: the lease, and two timeouts of the
     /// watchdog. When a hung agent is killed, the kernel feeds the watchdog once more.
-    pub(super) fn fence_delay(&self) -> Duration {
+    pub(crate) fn fence_delay(&self) -> Duration {
         3 * self.lease_length()
     }
 }

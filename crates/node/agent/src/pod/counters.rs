@@ -69,7 +69,7 @@ impl PodCounters {
         }
     }
 
-    pub(super) fn terminations(&self) -> MutexGuard<'_, BTreeMap<Labels, f64>> {
+    pub(crate) fn terminations(&self) -> MutexGuard<'_, BTreeMap<Labels, f64>> {
         self.terminations.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -78,7 +78,7 @@ impl PodCounters {
     }
 
     /// `/metrics/probes`.
-    pub(super) fn probes_page(&self, pods: &[Sandbox]) -> MetricsPage {
+    pub(crate) fn probes_page(&self, pods: &[Sandbox]) -> MetricsPage {
         let mut page = MetricsPage::default();
         let mut series = Vec::new();
         for pod in pods {
