@@ -172,7 +172,8 @@ fn write_man_pages(dir: &Path) -> anyhow::Result<()> {
 }
 
 async fn run_node(config: PathBuf, stop: CancellationToken) -> anyhow::Result<()> {
-    let agent = async |config, stop| Ok(xebec_agent::run(config, stop).await?);
+    let agent =
+        async |config, stop| Ok(xebec_agent::run(config, xebec_validation::validate_static_pod, stop).await?);
     address_change::run_configured(&ConfigFile::read(&config)?, xebec_agent::AgentConfig::parse, stop, agent)
         .await
 }

@@ -154,8 +154,9 @@ async fn run_node(tokens: &NodeTokenSupplier<'_>, stop: CancellationToken) -> Re
         None => return Ok(()),
     }
     systemd::notify_ready();
+    let agent = xebec_agent::run(tokens.node.clone(), xebec_validation::validate_static_pod, stop);
     tokio::select! {
-        ended = xebec_agent::run(tokens.node.clone(), stop) => Ok(ended?),
+        ended = agent => Ok(ended?),
         never = tokens.supply_after_expiry() => match never {},
     }
 }

@@ -48,7 +48,7 @@ async fn start(is_simulated: bool, image: &str, config_path: String) -> Result<(
     let runtime = FakeRuntime::new();
     runtime.add_image(image, Behavior::Run);
     runtime.add_image(&format!("xebec.local/system:{SYSTEM_IMAGE_TAG}"), Behavior::Run);
-    let node = HollowNode::join(config, Arc::new(runtime)).await?;
+    let node = HollowNode::join(config, Arc::new(runtime), xebec_validation::validate_static_pod).await?;
     let client = node.client();
     if is_simulated {
         simulated_watches::start(&client, &name).await;

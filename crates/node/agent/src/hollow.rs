@@ -24,7 +24,8 @@ use crate::node::host_resources::{HostMonitor, HostResources};
 use crate::node::pressure::NodePressure;
 use crate::node::reporter::{NodeHealth, NodeReporter};
 use crate::node::required_lists::RequiredLists;
-use crate::run::{PodNetworkView, PodTasks, node_reporter, node_service, spawn_pod_tasks};
+use crate::pod::static_pods::StaticPodValidator;
+use crate::run::{PodInputs, PodTasks, node_reporter, node_service, spawn_pod_tasks};
 use crate::session::MasterSession;
 use crate::session::csi_relay::CsiRelayService;
 use crate::session::image_service::ImageService;
@@ -38,6 +39,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 pub struct HollowNode {
     config: AgentConfig,
     runtime: Arc<dyn Runtime>,
+    validate_static_pod: StaticPodValidator,
     pki: NodePki,
     client: Client,
     host: HostMonitor,
@@ -48,11 +50,22 @@ impl HollowNode {
     ///
     /// # Errors
     /// The node cannot use its data folder or join the cluster.
-    pub async fn join(config: AgentConfig, runtime: Arc<dyn Runtime>) -> Result<Self, AgentError> {
+    pub async fn join(
+        config: AgentConfig,
+        runtime: Arc<dyn Runtime>,
+        validate_static_pod: StaticPodValidator,
+    ) -> Result<Self, AgentError> {
         let pki = NodePki::open(&config.data_dir)?;
         Box::pin(join::join(&config, &pki, Clock::wall().now())).await?;
         let client = connect(&config, &pki)?;
-        Ok(Self { config, runtime, pki, client, host: HostMonitor::new(HostResources::new) })
+        Ok(Self {
+            config,
+            runtime,
+            validate_static_pod,
+            pki,
+            client,
+            host: HostMonitor::new(HostResources::new),
+        })
     }
 
     /// The node's connection to the masters.
@@ -64,10 +77,10 @@ impl HollowNode {
     /// Runs the node and its pods.
     pub async fn run(self) {
         let Self { config, runtime, client, host, .. } = &self;
-        let network = PodNetworkView::without_policies(&watch_services(client));
+        let inputs = PodInputs::without_policies(&watch_services(client), self.validate_static_pod);
         let stop = CancellationToken::new();
         let PodTasks { mut tasks, mut health, volumes, folders, .. } =
-            spawn_pod_tasks(config, client, runtime, &Clock::wall(), host, &network, &stop);
+            spawn_pod_tasks(config, client, runtime, &Clock::wall(), host, &inputs, &stop);
         tasks.spawn(volumes.report_to_node(health.own_node.clone()));
         tasks.spawn(folders.run());
         health.lists.0.push(("Nodes", watch_nodes(client)));
@@ -93,7 +106,7 @@ impl HollowNode {
     }
 
     async fn report(self, health: NodeHealth) {
-        let Self { config, runtime, pki, client, host } = self;
+        let Self { config, runtime, pki, client, host, .. } = self;
         let clock = Clock::wall();
         let stop = CancellationToken::new();
         let reporter = NodeReporter {

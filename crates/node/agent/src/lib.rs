@@ -114,6 +114,7 @@ pub use join::membership::{NodeMembership, check_membership};
 pub use join::{has_certificate, needs_token, trusts_token};
 pub use logs::rotation_config::ContainerLogsConfig;
 pub use network_policy::table::install_policy_table;
+pub use pod::static_pods::StaticPodValidator;
 pub use pod_removal::remove_pods;
 pub use registries::load_registries;
 pub use replication::host_support::find as find_replication_support;

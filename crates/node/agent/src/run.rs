@@ -16,7 +16,7 @@ use xebec_client::{Cache, Client};
 use xebec_package::PackageInstaller;
 use xebec_runtime::Runtime;
 
-pub(crate) use self::pod_tasks::{PodNetworkView, PodTasks, spawn_pod_tasks};
+pub(crate) use self::pod_tasks::{PodInputs, PodTasks, spawn_pod_tasks};
 use crate::clock::Clock;
 use crate::cluster_caches::{watch_nodes, watch_services};
 use crate::config::{AgentConfig, taints};
@@ -44,6 +44,7 @@ use crate::node::reporter::{CHECK_INTERVAL, NodeHealth, NodeReporter};
 use crate::node::restart_notice::RestartNotice;
 use crate::node::wireguard_identity::{IdentityPublisher, new_key};
 use crate::plugins::PluginWatcher;
+use crate::pod::static_pods::StaticPodValidator;
 use crate::pod::volumes::ExternalVolumes;
 use crate::replication::{ReplicationContext, host_support};
 use crate::runtime::{check_host, monitor_host, open_runtime};
@@ -65,13 +66,21 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// The node cannot use its data folder, join the cluster, or open its runtime or its watchdog.
-pub fn run(config: AgentConfig, stop: CancellationToken) -> BoxFuture<'static, Result<(), AgentError>> {
+pub fn run(
+    config: AgentConfig,
+    validate_static_pod: StaticPodValidator,
+    stop: CancellationToken,
+) -> BoxFuture<'static, Result<(), AgentError>> {
     // A future is compiled in the crate that polls it. The box keeps that work in this crate, which
     // has already instantiated the generic code that it needs.
-    Box::pin(run_agent(config, stop))
+    Box::pin(run_agent(config, validate_static_pod, stop))
 }
 
-async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), AgentError> {
+async fn run_agent(
+    config: AgentConfig,
+    validate_static_pod: StaticPodValidator,
+    stop: CancellationToken,
+) -> Result<(), AgentError> {
     let clock = Clock::wall();
     let pki = NodePki::open(&config.data_dir)?;
     let _lock = DataDirLock::acquire(&config.data_dir).await?;
@@ -88,7 +97,8 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let host = monitor_host(&config, limits);
 
     let (policy_gate, gate_requests) = StartGate::new(&client);
-    let pod_network = PodNetworkView { services: watch_services(&client), policy_gate: Some(policy_gate) };
+    let pod_inputs =
+        PodInputs { services: watch_services(&client), policy_gate: Some(policy_gate), validate_static_pod };
     let PodTasks {
         mut tasks,
         mut health,
@@ -101,7 +111,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         metrics,
         pods,
         events,
-    } = spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &pod_network, &stop);
+    } = spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &pod_inputs, &stop);
     let (policies_found, has_policies) = watch::channel(None);
     let enforcer = PolicyEnforcer::new(gate_requests, runtime.clone(), pods.clone(), events.clone());
     tasks.spawn(until_stopped(&stop, enforcer.run(policies_found)));
@@ -168,7 +178,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         node_name: config.name.clone(),
         nodes: nodes.clone(),
         own_node: health.own_node.clone(),
-        services: pod_network.services.clone(),
+        services: pod_inputs.services.clone(),
         pods,
         runtime: runtime.clone(),
         cluster_cidr: session.cluster_cidr.subscribe(),

@@ -12,3 +12,10 @@ mod folder;
 mod manifest;
 mod mirror;
 pub(crate) mod runner;
+
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
+
+/// Returns what the API server would refuse in a static pod that has its defaults. The caller of the agent
+/// provides it, so that a change to the rules of validation does not rebuild the agent.
+pub type StaticPodValidator = fn(&Object) -> Vec<FieldError>;

@@ -36,6 +36,7 @@ use crate::pod::images::garbage_collection;
 use crate::pod::images::pull_slots::pull_slots;
 use crate::pod::resize::allocator::RequestAllocator;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
+use crate::pod::static_pods::StaticPodValidator;
 use crate::pod::static_pods::runner::StaticPodRunner;
 use crate::pod::supervisor::PodSupervisor;
 use crate::pod::volumes::ExternalVolumes;
@@ -58,16 +59,17 @@ pub(crate) struct PodTasks {
     pub(super) events: EventRecorder,
 }
 
-/// What pods need of the cluster's network.
-pub(crate) struct PodNetworkView {
+/// What pods need besides the node's own parts: the cluster's network, and the rules for static pods.
+pub(crate) struct PodInputs {
     pub(super) services: Arc<Cache>,
     pub(super) policy_gate: Option<StartGate>,
+    pub(super) validate_static_pod: StaticPodValidator,
 }
 
-impl PodNetworkView {
+impl PodInputs {
     /// For a runtime whose pods have no real network.
-    pub(crate) fn without_policies(services: &Arc<Cache>) -> Self {
-        Self { services: services.clone(), policy_gate: None }
+    pub(crate) fn without_policies(services: &Arc<Cache>, validate_static_pod: StaticPodValidator) -> Self {
+        Self { services: services.clone(), policy_gate: None, validate_static_pod }
     }
 }
 
@@ -77,7 +79,7 @@ pub(crate) fn spawn_pod_tasks(
     runtime: &Arc<dyn Runtime>,
     clock: &Clock,
     host: &HostMonitor,
-    PodNetworkView { services, policy_gate }: &PodNetworkView,
+    PodInputs { services, policy_gate, validate_static_pod }: &PodInputs,
     stop: &CancellationToken,
 ) -> PodTasks {
     let data_dir = DataDir::new(&config.data_dir);
@@ -167,7 +169,7 @@ pub(crate) fn spawn_pod_tasks(
     };
     let dns_upkeep =
         dns_upstreams::keep_current(pods.clone(), runtime.clone(), factory.sandbox_specs.clone());
-    let static_pods = StaticPodRunner::new(config, factory.clone(), stop.clone());
+    let static_pods = StaticPodRunner::new(config, *validate_static_pod, factory.clone(), stop.clone());
     let supervisor = PodSupervisor::new(factory, stop.clone());
 
     let caches = [pods.clone(), services.clone()];

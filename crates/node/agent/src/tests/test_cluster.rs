@@ -15,6 +15,7 @@ use xebec_client::{Cache, Client};
 use xebec_json::{Value, json};
 use xebec_runtime::Runtime;
 use xebec_runtime::fake::FakeRuntime;
+use xebec_validation::validate_static_pod;
 
 use crate::clock::Clock;
 use crate::config::AgentConfig;
@@ -100,8 +101,8 @@ impl TestCluster {
         let services = crate::cluster_caches::watch_services(&client);
         let stop = CancellationToken::new();
         let dyn_runtime: Arc<dyn Runtime> = runtime.clone();
-        let network = run::PodNetworkView::without_policies(&services);
-        let pod_tasks = run::spawn_pod_tasks(&config, &client, &dyn_runtime, &clock, &host, &network, &stop);
+        let inputs = run::PodInputs::without_policies(&services, validate_static_pod);
+        let pod_tasks = run::spawn_pod_tasks(&config, &client, &dyn_runtime, &clock, &host, &inputs, &stop);
         Self { api, runtime, config, services, client, clock, host, resources, pod_tasks, stop, _dir: dir }
     }
 
@@ -128,8 +129,8 @@ impl TestCluster {
         self.stop = CancellationToken::new();
         let runtime: Arc<dyn Runtime> = self.runtime.clone();
         let Self { config, client, clock, host, services, stop, .. } = &*self;
-        let network = run::PodNetworkView::without_policies(services);
-        self.pod_tasks = run::spawn_pod_tasks(config, client, &runtime, clock, host, &network, stop);
+        let inputs = run::PodInputs::without_policies(services, validate_static_pod);
+        self.pod_tasks = run::spawn_pod_tasks(config, client, &runtime, clock, host, &inputs, stop);
     }
 
     async fn stop_tasks(&mut self) {

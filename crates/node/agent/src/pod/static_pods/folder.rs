@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use xebec_apimachinery::object::Object;
 
+use super::StaticPodValidator;
 use super::manifest::{MAX_MANIFEST_BYTES, parse_manifest};
 
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
@@ -17,6 +18,7 @@ const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 pub(super) struct ManifestFolder {
     path: PathBuf,
     node_name: String,
+    validate: StaticPodValidator,
     files: BTreeMap<PathBuf, ManifestFile>,
     /// The problems that the last reading has found.
     problems: BTreeSet<(PathBuf, String)>,
@@ -30,12 +32,12 @@ struct ManifestFile {
 }
 
 impl ManifestFile {
-    fn update(&mut self, content: io::Result<Vec<u8>>, node_name: &str) {
+    fn update(&mut self, content: io::Result<Vec<u8>>, node_name: &str, validate: StaticPodValidator) {
         match content {
             Ok(content) if self.content.as_ref() == Some(&content) => {}
             Ok(content) => {
                 self.content = Some(content.clone());
-                match parse_manifest(content, node_name) {
+                match parse_manifest(content, node_name, validate) {
                     Ok(pod) => (self.last_good, self.error) = (Some(Arc::new(pod)), None),
                     Err(error) => self.error = Some(error),
                 }
@@ -46,8 +48,8 @@ impl ManifestFile {
 }
 
 impl ManifestFolder {
-    pub(super) fn new(path: PathBuf, node_name: String) -> Self {
-        Self { path, node_name, files: BTreeMap::new(), problems: BTreeSet::new() }
+    pub(super) fn new(path: PathBuf, node_name: String, validate: StaticPodValidator) -> Self {
+        Self { path, node_name, validate, files: BTreeMap::new(), problems: BTreeSet::new() }
     }
 
     /// The pods that the folder asks for; `None` if it cannot be listed. A missing folder has none.
@@ -76,7 +78,7 @@ impl ManifestFolder {
         let mut pods: Vec<Arc<Object>> = Vec::new();
         for path in paths {
             let file = self.files.entry(path.clone()).or_default();
-            file.update(read_manifest(&path), &self.node_name);
+            file.update(read_manifest(&path), &self.node_name, self.validate);
             problems.extend(file.error.clone().map(|error| (path.clone(), error)));
             let Some(pod) = &file.last_good else { continue };
             if pods.iter().any(|other| (other.namespace(), other.name()) == (pod.namespace(), pod.name())) {
@@ -115,6 +117,8 @@ fn read_manifest(path: &Path) -> io::Result<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
+    use xebec_validation::validate_static_pod;
+
     use super::*;
 
     #[test]
@@ -131,7 +135,7 @@ mod tests {
         {
             write(file, name);
         }
-        let mut folder = ManifestFolder::new(dir.path().to_owned(), "n1".into());
+        let mut folder = ManifestFolder::new(dir.path().to_owned(), "n1".into(), validate_static_pod);
         let pods = folder.read_pods().expect("a list");
         assert_eq!(pods.iter().map(|pod| pod.name()).collect::<Vec<_>>(), ["a-n1", "b-n1"]);
 

@@ -7,10 +7,11 @@ use xebec_files::text_file;
 use xebec_json::{Value, json};
 use xebec_kinds::admission::pod_level_resources;
 use xebec_kinds::resource::Resource;
-use xebec_kinds::{decoding, metadata, resource_table};
+use xebec_kinds::{decoding, resource_table};
 use xebec_model::{object, pod};
 use xebec_schema::text_format::{json, yaml};
 
+use super::StaticPodValidator;
 use crate::static_uid::UID_PREFIX;
 
 /// The size limit of a file, and of what its YAML expands to.
@@ -27,7 +28,11 @@ const API_REFERENCES: &str = "\
 ///
 /// # Errors
 /// What is wrong with the file.
-pub(super) fn parse_manifest(bytes: Vec<u8>, node_name: &str) -> Result<Object, String> {
+pub(super) fn parse_manifest(
+    bytes: Vec<u8>,
+    node_name: &str,
+    validate: StaticPodValidator,
+) -> Result<Object, String> {
     let row = resource_table::find(pod::KIND.group, pod::KIND.plural).expect("a built-in kind");
     let mut pod = parse_text(row, &text_file::decode(bytes).map_err(|error| error.to_string())?)?;
     require_none(decoding::decode(row, &mut pod).unwrap_or_else(|error| vec![error]))?;
@@ -40,7 +45,7 @@ pub(super) fn parse_manifest(bytes: Vec<u8>, node_name: &str) -> Result<Object, 
     row.strategy.prepare_create(&mut pod);
     row.strategy.default_fields(&mut pod);
     pod_level_resources::set_defaults(&mut pod, None);
-    require_none([metadata::validate(row, &pod), row.strategy.validate(&pod)].concat())?;
+    require_none(validate(&pod))?;
     Ok(pod)
 }
 
@@ -110,13 +115,15 @@ fn content_uid(pod: &Object) -> String {
 
 #[cfg(test)]
 mod tests {
+    use xebec_validation::validate_static_pod;
+
     use super::*;
 
     const YAML: &str =
         "kind: Pod\nmetadata:\n  name: web\nspec:\n  containers:\n  - {name: a, image: 'b:1'}\n";
 
     fn parse(text: &str) -> Result<Object, String> {
-        parse_manifest(text.into(), "n1")
+        parse_manifest(text.into(), "n1", validate_static_pod)
     }
 
     #[test]
@@ -130,7 +137,7 @@ mod tests {
         let windows = format!("\u{feff}# web\n---\n{YAML}").replace('\n', "\r\n");
         let utf16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for bytes in [Vec::from(json), windows.into_bytes(), utf16] {
-            assert_eq!(parse_manifest(bytes, "n1").as_ref(), Ok(&pod));
+            assert_eq!(parse_manifest(bytes, "n1", validate_static_pod).as_ref(), Ok(&pod));
         }
         assert_ne!(parse(&YAML.replace("b:1", "b:2")).expect("a pod").uid(), pod.uid());
     }

@@ -11,6 +11,7 @@ use xebec_apimachinery::object::Object;
 use xebec_host::wakeups::next_tick;
 use xebec_model::object;
 
+use super::StaticPodValidator;
 use super::folder::ManifestFolder;
 use super::mirror::MirrorSync;
 use crate::config::AgentConfig;
@@ -38,9 +39,16 @@ pub(crate) struct StaticPodRunner {
 }
 
 impl StaticPodRunner {
-    pub(crate) fn new(config: &AgentConfig, factory: WorkerFactory, stop: CancellationToken) -> Self {
-        let folder =
-            config.static_pods_dir.clone().map(|path| ManifestFolder::new(path, config.name.clone()));
+    pub(crate) fn new(
+        config: &AgentConfig,
+        validate: StaticPodValidator,
+        factory: WorkerFactory,
+        stop: CancellationToken,
+    ) -> Self {
+        let folder = config
+            .static_pods_dir
+            .clone()
+            .map(|path| ManifestFolder::new(path, config.name.clone(), validate));
         Self {
             node_name: config.name.clone(),
             folder,
