@@ -14,8 +14,6 @@ use super::fail_if_any;
 /// What a folder or a single crate may use, beside its own folder and `base`.
 const ALLOWED_USES: &[(&str, &[&str])] = &[
     ("base", &[]),
-    // The row of a kind keeps the stored records of a volume.
-    ("base/kinds", &["volumes/volume-records"]),
     // Its socket carries the counts of traffic.
     ("base/metrics", &["network/traffic"]),
     ("network", &[]),
