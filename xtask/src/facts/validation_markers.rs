@@ -1,6 +1,6 @@
 //! Translates the `+k8s:` markers, with which Kubernetes' types declare their validation, into the table's rules.
 //!
-//! Markers that relate a field to another one or to its old value are left to the code of `xebec-kinds`.
+//! Markers that relate a field to another one or to its old value are left to the code of `xebec-validation`.
 
 /// The marker in a line of a comment, without the wrapper that gives its maturity.
 pub(super) fn from_comment(line: &str) -> Option<&str> {

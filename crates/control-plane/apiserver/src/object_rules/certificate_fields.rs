@@ -1,5 +1,5 @@
 //! Checks the fields that hold certificates or requests for them, in whichever kind has such fields. The
-//! rules in `xebec-kinds` do not parse X.509.
+//! rules in `xebec-validation` do not parse X.509.
 
 use jiff::Timestamp;
 use xebec_apimachinery::error::FieldError;
