@@ -7,6 +7,7 @@ mod json_keys;
 mod layering;
 mod licenses;
 mod links;
+mod module_cycles;
 mod source_files;
 mod string_paths;
 mod tokens;
@@ -28,6 +29,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("idioms", idioms::check),
     ("unused dependencies", unused_dependencies::check),
     ("layering", layering::check),
+    ("cycles between the agent's modules", module_cycles::check),
     ("licenses", licenses::check),
     ("links", links::check),
     ("clippy", |_| {
