@@ -1,6 +1,10 @@
 //! Parses and prints timestamps, and prints ages as `kubectl` does. There is no clock here.
 
+mod duration_text;
+
 use jiff::Timestamp;
+
+pub use self::duration_text::{parse_duration, parse_go_duration};
 
 /// Formats a time as `metav1.Time`, in whole seconds: `2026-11-24T10:00:00Z`.
 #[must_use]

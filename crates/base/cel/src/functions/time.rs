@@ -3,6 +3,7 @@
 use jiff::SignedDuration;
 use jiff::civil::DateTime;
 use jiff::tz::{Offset, TimeZone};
+use xebec_apimachinery::time::parse_go_duration;
 
 use super::CallResult;
 use crate::cost::CostBudget;
@@ -52,7 +53,7 @@ pub(super) fn arithmetic<'a>(name: &str, left: &Value<'a>, right: &Value<'a>) ->
 fn parse<'a>(type_name: &str, text: &str, budget: &mut CostBudget) -> EvalResult<Value<'a>> {
     budget.charge_bytes(text.len())?;
     let value = match type_name {
-        "duration" => string_formats::parse_go_duration(text).map(Value::Duration),
+        "duration" => parse_go_duration(text).map(Value::Duration),
         _ => string_formats::parse_date_time(text).filter(|time| time.year() > 0).map(Value::Timestamp),
     };
     value.ok_or_else(|| {

@@ -13,7 +13,7 @@ use http::header::{CACHE_CONTROL, HeaderValue, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName};
 use xebec_apimachinery::error::{ApiError, bad_request};
-use xebec_cel::string_formats::parse_go_duration;
+use xebec_apimachinery::time::parse_go_duration;
 
 use super::query::Query;
 use super::request_info::RequestInfo;

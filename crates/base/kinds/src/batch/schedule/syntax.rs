@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use croner::Cron;
-use xebec_cel::string_formats::parse_go_duration;
+use xebec_apimachinery::time::parse_go_duration;
 
 use super::Recurrence;
 
