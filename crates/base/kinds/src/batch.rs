@@ -9,8 +9,7 @@ use xebec_apimachinery::time;
 use xebec_model::{condition, cron_job, job, object};
 
 pub use index_set::IndexSet;
-pub use schedule::CronSchedule;
-pub(crate) use schedule::find_time_zone;
+pub use schedule::{CronSchedule, find_time_zone};
 
 /// An annotation of CronJobs: when the schedule took effect, if that was after their creation. They get it when
 /// their schedule changes, or if a release without their controller stored them.

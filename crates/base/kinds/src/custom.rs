@@ -3,7 +3,6 @@
 //!
 //! Earlier releases stored definitions almost unvalidated, so nothing here relies on their validity.
 
-pub mod conversion_review;
 mod custom_strategy;
 mod definition;
 mod derived_values;
@@ -28,8 +27,7 @@ use self::custom_strategy::CustomStrategy;
 pub use self::definition::{KindDefinition, is_established, storage_name};
 pub use self::derived_values::DerivedValues;
 pub use self::printer_column::PrinterColumn;
-pub use self::scale_paths::ScalePaths;
-pub(crate) use self::scale_paths::{MAX_PATH_FIELDS, split_path};
+pub use self::scale_paths::{MAX_PATH_FIELDS, ScalePaths, split_path};
 pub use self::version_priority::VersionPriority;
 pub use self::version_schema::{SchemaCompiler, SchemaRules, SchemaSource, VersionSchema};
 use crate::resource::{Resource, ResourceNames};

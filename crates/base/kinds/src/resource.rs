@@ -7,7 +7,6 @@ use std::sync::OnceLock;
 
 use jiff::Timestamp;
 use xebec_apimachinery::error::FieldError;
-use xebec_apimachinery::name::{self, RuleResult};
 use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::object::METADATA;
@@ -17,10 +16,9 @@ use xebec_schema::{equality, normal_form};
 
 use crate::custom::CustomVersion;
 use crate::decoding::metadata_schema;
-use crate::object_part::ObjectPart;
 use crate::resource_table;
 
-/// A kind: its names, and how it is stored, validated and printed.
+/// A kind: its names, and how it is stored, defaulted and printed.
 pub struct Resource {
     /// What the kind is called.
     pub names: ResourceNames,
@@ -277,7 +275,7 @@ impl HasResourceName for Resource {
 }
 
 /// The behavior that is specific to a kind. All methods are pure and do nothing by default, so that a
-/// simple kind needs no file.
+/// simple kind needs no file. The API server calls `prepare_*` through `xebec_validation::preparation`.
 pub trait Strategy: Send + Sync {
     /// Sets the defaults of the Kubernetes API reference. Must be idempotent.
     fn default_fields(&self, _object: &mut Object) {}
@@ -300,39 +298,6 @@ pub trait Strategy: Send + Sync {
     /// field. Server-side apply removes it, unless an applier asks for it.
     fn ruled_out_field(&self, _object: &Object) -> Option<&'static [&'static str]> {
         None
-    }
-
-    /// Validates `metadata.name`.
-    ///
-    /// # Errors
-    /// What is valid, as Kubernetes words it.
-    fn validate_name(&self, name: &str) -> RuleResult {
-        name::dns_subdomain(name)
-    }
-
-    /// All violations of a defaulted object, except in `metadata`.
-    fn validate(&self, _object: &Object) -> Vec<FieldError> {
-        Vec::new()
-    }
-
-    /// Additional violations that only apply to new objects.
-    fn validate_create(&self, _object: &Object) -> Vec<FieldError> {
-        Vec::new()
-    }
-
-    /// Additional violations that only apply to updates, such as changes of immutable fields.
-    fn validate_update(&self, _new: &Object, _old: &Object) -> Vec<FieldError> {
-        Vec::new()
-    }
-
-    /// Like [`Strategy::validate_update`], for kinds whose subresources may change what an update may not.
-    fn validate_part_update(&self, _part: ObjectPart, new: &Object, old: &Object) -> Vec<FieldError> {
-        self.validate_update(new, old)
-    }
-
-    /// The violations of a write to the subresource `status`.
-    fn validate_status(&self, _new: &Object, _old: &Object) -> Vec<FieldError> {
-        Vec::new()
     }
 
     /// Whether a change of this top-level field increments `metadata.generation`. By default all fields

@@ -1,6 +1,7 @@
 //! The resource table: one row for each kind of the stable groups of Kubernetes 1.37.
 //!
-//! To add a kind, add a row and, if it has rules of its own, a file in `strategy/`.
+//! To add a kind, add a row and, if it has defaults or columns, a file in `strategy/`. Its validation belongs in
+//! `xebec-validation`.
 
 use std::sync::{Arc, LazyLock, OnceLock};
 
@@ -97,10 +98,10 @@ static TABLE: SharedRows = LazyLock::new(|| {
         row!(network_policy, ["netpol"], NAMESPACED, [], NetworkPolicy),
         row!(service_cidr, [], CLUSTER, ["status"], ServiceCidr),
         row!(pod_disruption_budget, ["pdb"], NAMESPACED, ["status"], PodDisruptionBudget),
-        row!(cluster_role, [], CLUSTER, [], Role::Cluster),
-        row!(cluster_role_binding, [], CLUSTER, [], RoleBinding::Cluster),
-        row!(role, [], NAMESPACED, [], Role::Namespaced),
-        row!(role_binding, [], NAMESPACED, [], RoleBinding::Namespaced),
+        row!(cluster_role, [], CLUSTER, [], Role),
+        row!(cluster_role_binding, [], CLUSTER, [], RoleBinding),
+        row!(role, [], NAMESPACED, [], Role),
+        row!(role_binding, [], NAMESPACED, [], RoleBinding),
         row!(csi_driver, [], CLUSTER, [], CsiDriver),
         row!(csi_node, [], CLUSTER, ["status"], CsiNode),
         row!(csi_storage_capacity, [], NAMESPACED, [], CsiStorageCapacity),
@@ -112,10 +113,10 @@ static TABLE: SharedRows = LazyLock::new(|| {
         Resource { stored_as: Some(event_v1::STORED), ..row!(event_v1, ["ev"], NAMESPACED, [], EventV1) },
         row!(endpoint_slice, [], NAMESPACED, [], EndpointSlice),
         row!(mutating_admission_policy, [], CLUSTER, [], AdmissionPolicy::Mutating),
-        row!(mutating_admission_policy_binding, [], CLUSTER, [], AdmissionPolicyBinding::Mutating),
+        row!(mutating_admission_policy_binding, [], CLUSTER, [], AdmissionPolicyBinding),
         row!(mutating_webhook_configuration, [], CLUSTER, [], WebhookConfiguration::Mutating),
         row!(validating_admission_policy, [], CLUSTER, ["status"], AdmissionPolicy::Validating),
-        row!(validating_admission_policy_binding, [], CLUSTER, [], AdmissionPolicyBinding::Validating),
+        row!(validating_admission_policy_binding, [], CLUSTER, [], AdmissionPolicyBinding),
         row!(validating_webhook_configuration, [], CLUSTER, [], WebhookConfiguration::Validating),
         row!(
             certificate_signing_request,
@@ -130,7 +131,7 @@ static TABLE: SharedRows = LazyLock::new(|| {
         row!(runtime_class, [], CLUSTER, [], RuntimeClass),
         row!(flow_schema, [], CLUSTER, ["status"], FlowSchema),
         row!(priority_level_configuration, [], CLUSTER, ["status"], PriorityLevelConfiguration),
-        row!(device_class, [], CLUSTER, [], DeviceClass),
+        row!(device_class, [], CLUSTER, []),
         row!(device_taint_rule, [], CLUSTER, ["status"], DeviceTaintRule),
         row!(resource_claim, [], NAMESPACED, ["status"], ResourceClaim),
         row!(resource_claim_template, [], NAMESPACED, [], ResourceClaimTemplate),

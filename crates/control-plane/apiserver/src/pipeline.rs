@@ -42,8 +42,8 @@ use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::object::Object;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
-use xebec_kinds::warnings::deprecated_version;
 use xebec_messages::pod_rejection::IS_FORBIDDEN;
+use xebec_validation::warnings::deprecated_version;
 
 use self::plugins::{
     device_access, earlier_claim, external_ips, ingress_class, limits, node_restriction, param_access,

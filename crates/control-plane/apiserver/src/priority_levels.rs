@@ -18,6 +18,7 @@ use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::flow_schema::spec::priority_level_configuration;
 use xebec_state::State;
+use xebec_validation::validation_of;
 
 use self::flow_schema::FlowSchema;
 use self::priority_level::PriorityLevel;
@@ -72,7 +73,7 @@ impl FairnessPolicy {
 
 fn valid_objects<'a>(state: &'a State, resource: &'a str) -> impl Iterator<Item = Object> + 'a {
     let row = resource_table::by_storage_name(resource).expect("a built-in kind");
-    lookup::list(state, resource, None).filter(|object| row.strategy.validate(object).is_empty())
+    lookup::list(state, resource, None).filter(|object| validation_of(row).validate(object).is_empty())
 }
 
 /// Gives out the seats of this master.

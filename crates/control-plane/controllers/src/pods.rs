@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_admission::disruption;
 use xebec_apimachinery::object::Object;
-use xebec_kinds::admission::disruption;
 use xebec_model::object::metadata;
 use xebec_model::pod::{is_ready, is_terminal};
 use xebec_model::{condition, pod};

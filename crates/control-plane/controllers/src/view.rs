@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::ip::DualStackCidr;
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::selector::LabelSelector;
@@ -57,6 +58,10 @@ pub trait ClusterView {
 
     /// The kinds of the cluster, including the custom ones.
     fn kinds(&self) -> Arc<KindRegistry>;
+
+    /// The violations of a stored CustomResourceDefinition. The view has them so that an edit to a rule of validation
+    /// does not rebuild the controllers.
+    fn validate_definition(&self, definition: &Object) -> Vec<FieldError>;
 
     /// What aggregated APIs still have in a terminating namespace, or `None` until they have answered.
     /// The first call makes the leader delete those objects, in the background.

@@ -12,7 +12,10 @@ pub struct IndexSet {
 
 impl IndexSet {
     /// Parses increasing indexes below `completions`.
-    pub(crate) fn parse(text: &str, completions: i64) -> Result<Self, String> {
+    ///
+    /// # Errors
+    /// What is wrong with the text.
+    pub fn parse(text: &str, completions: i64) -> Result<Self, String> {
         if text.is_empty() {
             return Ok(Self::default());
         }

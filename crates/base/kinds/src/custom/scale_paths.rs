@@ -1,13 +1,10 @@
 //! [`ScalePaths`]: the fields of a custom object that the subresource `scale` reads and writes.
 
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_model::{CustomResourceSubresourceScale, custom_resource_subresource_scale as scale};
 
-use crate::field_ref::FieldRef;
-
 /// The maximum number of fields in a path. A write creates one nested map for each.
-pub(crate) const MAX_PATH_FIELDS: usize = 32;
+pub const MAX_PATH_FIELDS: usize = 32;
 
 /// Paths such as `.spec.replicas`.
 #[derive(Clone, Debug)]
@@ -46,27 +43,15 @@ impl ScalePaths {
         object.text(&split_path(&self.label_selector))
     }
 
-    /// Checks that changed replicas fit into a Scale.
-    #[allow(clippy::disallowed_methods, reason = "the definition gives the paths")]
-    pub(super) fn validate(&self, new: &Object, old: Option<&Object>, errors: &mut Vec<FieldError>) {
-        for path in [&self.spec_replicas, &self.status_replicas] {
-            let fields = split_path(path);
-            let before = old.and_then(|old| old.get(&fields));
-            let Some(value) = new.get(&fields).filter(|value| !value.is_null() && Some(*value) != before)
-            else {
-                continue;
-            };
-            let detail = match value.as_u64().map(i32::try_from) {
-                Some(Ok(_)) => continue,
-                Some(Err(_)) => "should be less than or equal to 2147483647",
-                None => "should be a non-negative integer",
-            };
-            errors.push(<FieldRef>::new(path.clone().into(), Some(value)).invalid(detail));
-        }
+    /// The paths of the desired and the observed replicas, as the definition spells them.
+    #[must_use]
+    pub fn replica_paths(&self) -> [&str; 2] {
+        [&self.spec_replicas, &self.status_replicas]
     }
 }
 
 /// The fields of a path such as `.spec.color`. There is at least one.
-pub(crate) fn split_path(path: &str) -> Vec<&str> {
+#[must_use]
+pub fn split_path(path: &str) -> Vec<&str> {
     path.strip_prefix('.').unwrap_or(path).split('.').collect()
 }

@@ -6,7 +6,7 @@ use super::*;
 use crate::registry::KindRegistry;
 use crate::table_view;
 
-pub(super) fn object(value: Value) -> Object {
+fn object(value: Value) -> Object {
     Object::from_json(value.to_string().as_bytes()).expect("an object")
 }
 
@@ -84,7 +84,8 @@ fn deprecation_warnings_recommend_only_newer_versions() {
         {"name": "v3", "served": true, "deprecated": true},
         {"name": "v4", "served": true, "deprecated": true, "deprecationWarning": "sunk"}]),
     );
-    let warnings: Vec<_> = kind.served().filter_map(|row| crate::warnings::deprecated_version(row)).collect();
+    let warnings: Vec<_> =
+        kind.served().filter_map(|row| row.custom.as_ref()?.deprecation_warning.as_deref()).collect();
     assert_eq!(
         warnings,
         ["sunk", "a.io/v3 Boat is deprecated", "a.io/v1 Boat is deprecated; use a.io/v2 Boat"]

@@ -66,13 +66,15 @@ impl VersionSchema {
         self.rules().map(|rules| edit_as_value(object, |value| rules.prune(value))).unwrap_or_default()
     }
 
-    pub(super) fn apply_defaults(&self, object: &mut Object) {
+    /// See [`SchemaRules::apply_defaults`].
+    pub fn apply_defaults(&self, object: &mut Object) {
         if let Some(rules) = self.rules() {
             edit_as_value(object, |value| rules.apply_defaults(value));
         }
     }
 
-    pub(super) fn validate(&self, object: &Object, old: Option<&Object>) -> Vec<FieldError> {
+    /// See [`SchemaRules::validate`].
+    pub fn validate(&self, object: &Object, old: Option<&Object>) -> Vec<FieldError> {
         let Some(rules) = self.rules() else { return Vec::new() };
         rules.validate(&object.clone().into_value(), old.cloned().map(Object::into_value).as_ref())
     }

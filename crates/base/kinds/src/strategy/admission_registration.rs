@@ -1,12 +1,5 @@
-//! Webhook configurations, admission policies and policy bindings. Their expressions are not checked
-//! here: the API server compiles them.
+//! Webhook configurations, admission policies and policy bindings.
 
-mod match_rules;
-mod policies;
-mod policy_bindings;
-mod webhooks;
-
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_model::{
     FailurePolicy, MatchPolicy, MatchResources, ReinvocationPolicy, RuleWithOperations, Webhook,
@@ -33,10 +26,6 @@ impl Strategy for WebhookConfiguration {
         }
     }
 
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        webhooks::validate(object)
-    }
-
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         vec![Column::new("WEBHOOKS", webhook_configuration::WEBHOOKS.get(object).len().to_string())]
     }
@@ -53,13 +42,6 @@ impl Strategy for AdmissionPolicy {
         admission_policy::spec::FAILURE_POLICY.set_default(object, FailurePolicy::Fail);
         if let Some(constraints) = admission_policy::spec::MATCH_CONSTRAINTS.find_mut(object) {
             default_match_resources(constraints);
-        }
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        match self {
-            Self::Mutating => policies::validate_mutating(object),
-            Self::Validating => policies::validate_validating(object),
         }
     }
 
@@ -81,23 +63,13 @@ impl Strategy for AdmissionPolicy {
 }
 
 /// The strategy of the bindings of both kinds of admission policies.
-pub(crate) enum AdmissionPolicyBinding {
-    Mutating,
-    Validating,
-}
+pub(crate) struct AdmissionPolicyBinding;
 
 impl Strategy for AdmissionPolicyBinding {
     fn default_fields(&self, object: &mut Object) {
         let spec = admission_policy_binding::SPEC.ensure(object);
         if let Some(resources) = admission_policy_binding_spec::MATCH_RESOURCES.find_mut(spec) {
             default_match_resources(resources);
-        }
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        match self {
-            Self::Mutating => policy_bindings::validate_mutating(object),
-            Self::Validating => policy_bindings::validate_validating(object),
         }
     }
 

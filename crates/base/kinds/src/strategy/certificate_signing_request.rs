@@ -1,38 +1,17 @@
 //! CertificateSigningRequests.
 
-use xebec_apimachinery::error::FieldError;
-use xebec_apimachinery::name::RuleResult;
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time;
-use xebec_model::{certificate_signing_request as csr, certificate_signing_request_spec as spec, condition};
+use xebec_model::{certificate_signing_request as csr, condition};
 
-use crate::field_ref::FieldRef;
 use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 use crate::table_view::age;
-
-pub(super) const SIGNER_FORM: &str =
-    "must be a fully qualified domain and path of the form 'example.com/signer-name'";
 
 /// The strategy of CertificateSigningRequests.
 pub(crate) struct CertificateSigningRequest;
 
 impl Strategy for CertificateSigningRequest {
-    fn validate_name(&self, name: &str) -> RuleResult {
-        xebec_apimachinery::name::path_segment(name)
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::in_object(object, csr::SPEC);
-        let mut errors = Vec::new();
-        for field in [spec::REQUEST.untyped(), spec::SIGNER_NAME.untyped(), spec::USAGES.untyped()] {
-            spec.at(field).require_value(&mut errors);
-        }
-        spec.at(spec::SIGNER_NAME).validate_unless_empty(signer_name, &mut errors);
-        spec.at(spec::EXPIRATION_SECONDS).validate_at_least(600, &mut errors);
-        errors
-    }
-
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
         selected_text(object, field, &[csr::spec::SIGNER_NAME])
     }
@@ -47,19 +26,6 @@ impl Strategy for CertificateSigningRequest {
             Column::new("REQUESTEDDURATION", duration.as_deref().unwrap_or("<none>")),
             Column::new("CONDITION", condition(object)),
         ]
-    }
-}
-
-fn signer_name(name: &str) -> RuleResult {
-    const BUILT_IN: [&str; 3] = ["kube-apiserver-client", "kube-apiserver-client-kubelet", "kubelet-serving"];
-    match name.split_once('/') {
-        Some(("kubernetes.io", path)) if !BUILT_IN.contains(&path) => {
-            Err(format!("the signers of kubernetes.io are {}", BUILT_IN.join(", ")))
-        }
-        Some((domain, path)) if domain.contains('.') && !path.is_empty() => {
-            xebec_apimachinery::name::dns_subdomain(domain)
-        }
-        _ => Err(SIGNER_FORM.into()),
     }
 }
 

@@ -1,31 +1,15 @@
 //! ControllerRevisions.
 
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_model::{controller_revision, object, owner_reference};
 
 use super::cell_format::{cell, with_group};
-use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 
 /// The strategy of ControllerRevisions.
 pub(crate) struct ControllerRevision;
 
 impl Strategy for ControllerRevision {
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        let data = FieldRef::in_object(object, controller_revision::DATA);
-        if !data.is_set() {
-            errors.push(data.required(""));
-        }
-        FieldRef::in_object(object, controller_revision::REVISION).validate_not_negative(&mut errors);
-        errors
-    }
-
-    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        validate_unchanged(new, old, &[controller_revision::DATA])
-    }
-
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let mut owners = object::metadata::OWNER_REFERENCES.get(object);
         let controller = owners.find(|owner| owner_reference::CONTROLLER.get(owner)).map(|owner| {

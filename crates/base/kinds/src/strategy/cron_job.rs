@@ -1,7 +1,6 @@
 //! CronJobs.
 
 use jiff::Timestamp;
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time;
 use xebec_model::cron_job::{spec, status};
@@ -11,12 +10,8 @@ use super::cell_format::or_none;
 use super::defaults::set_empty_status;
 use super::job::job_spec;
 use super::pod_template;
-use crate::batch::{CronSchedule, SCHEDULED_SINCE, find_time_zone};
-use crate::field_ref::FieldRef;
+use crate::batch::SCHEDULED_SINCE;
 use crate::resource::{Column, Strategy};
-
-/// Leaves room for the time in the name of a Job, which must fit into a label.
-const MAX_NAME_BYTES: usize = 52;
 
 /// The strategy of CronJobs.
 pub(crate) struct CronJob;
@@ -51,39 +46,6 @@ impl Strategy for CronJob {
         if spec::JOB_TEMPLATE.is_set(object) {
             job_spec::default_fields(spec::job_template::SPEC.ensure(object));
         }
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        FieldRef::in_object(object, spec::SCHEDULE).require(CronSchedule::check_syntax, &mut errors);
-        FieldRef::in_object(object, spec::TIME_ZONE)
-            .validate(|name| find_time_zone(name).map(drop), &mut errors);
-        FieldRef::in_object(object, spec::CONCURRENCY_POLICY).require_choice(&mut errors);
-        for field in [
-            spec::STARTING_DEADLINE_SECONDS,
-            spec::SUCCESSFUL_JOBS_HISTORY_LIMIT,
-            spec::FAILED_JOBS_HISTORY_LIMIT,
-        ] {
-            FieldRef::in_object(object, field).validate_not_negative(&mut errors);
-        }
-        errors.extend(job_spec::validate(&FieldRef::in_object(object, spec::job_template::SPEC)));
-        let selection = [
-            spec::job_template::spec::SELECTOR.untyped(),
-            spec::job_template::spec::MANUAL_SELECTOR.untyped(),
-        ];
-        let selection = selection.map(|field| FieldRef::in_object(object, field));
-        for field in selection.iter().filter(|field| field.map().is_some() || field.is_true()) {
-            errors.push(field.invalid("`selector` will be auto-generated; remove this field"));
-        }
-        errors
-    }
-
-    fn validate_create(&self, object: &Object) -> Vec<FieldError> {
-        let name = FieldRef::in_object(object, object::metadata::NAME);
-        if name.text().len() <= MAX_NAME_BYTES {
-            return Vec::new();
-        }
-        vec![name.invalid(&format!("must be no more than {MAX_NAME_BYTES} characters"))]
     }
 
     fn columns(&self, object: &Object, now: i64) -> Vec<Column> {

@@ -1,15 +1,13 @@
 //! DaemonSets.
 
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::selector::LabelSelector;
+use xebec_model::DaemonSetUpdateType;
 use xebec_model::daemon_set::spec::{self, update_strategy};
 use xebec_model::daemon_set::status;
-use xebec_model::{DaemonSetUpdateType, RollingUpdateDaemonSet, rolling_update_daemon_set};
 
 use super::cell_format::or_none;
-use super::pod_template::{self, is_zero, validate_count_or_percent, wide_columns};
-use crate::field_ref::FieldRef;
+use super::pod_template::{self, wide_columns};
 use crate::resource::{Column, Strategy};
 
 /// The strategy of DaemonSets.
@@ -29,25 +27,6 @@ impl Strategy for DaemonSet {
         pod_template::default_fields(object, spec::TEMPLATE);
     }
 
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        FieldRef::in_object(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
-        FieldRef::in_object(object, spec::REVISION_HISTORY_LIMIT).validate_not_negative(&mut errors);
-        FieldRef::in_object(object, update_strategy::TYPE).require_choice(&mut errors);
-        if update_strategy::TYPE.is(object, DaemonSetUpdateType::RollingUpdate) {
-            validate_rolling_update(
-                &FieldRef::in_object(object, update_strategy::ROLLING_UPDATE),
-                &mut errors,
-            );
-        }
-        errors.extend(pod_template::validate_workload(object));
-        errors
-    }
-
-    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        pod_template::validate_selector_unchanged(new, old)
-    }
-
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let nodes = LabelSelector::from_pairs(spec::template::spec::NODE_SELECTOR.get(object));
         let mut columns = vec![
@@ -60,19 +39,5 @@ impl Strategy for DaemonSet {
         ];
         columns.extend(wide_columns(object));
         columns
-    }
-}
-
-fn validate_rolling_update(rolling: &FieldRef<'_, RollingUpdateDaemonSet>, errors: &mut Vec<FieldError>) {
-    let unavailable = rolling.at(rolling_update_daemon_set::MAX_UNAVAILABLE);
-    let surge = rolling.at(rolling_update_daemon_set::MAX_SURGE);
-    validate_count_or_percent(&unavailable, errors);
-    validate_count_or_percent(&surge, errors);
-    pod_template::validate_at_most_all(&unavailable, errors);
-    pod_template::validate_at_most_all(&surge, errors);
-    if is_zero(&unavailable) && is_zero(&surge) {
-        errors.push(unavailable.required("cannot be 0 when maxSurge is 0"));
-    } else if !is_zero(&unavailable) && !is_zero(&surge) {
-        errors.push(surge.invalid("may not be set when maxUnavailable is non-zero"));
     }
 }

@@ -1,14 +1,12 @@
 //! DeviceTaintRules.
 
 use jiff::Timestamp;
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
-use xebec_apimachinery::{name, time};
+use xebec_apimachinery::time;
 use xebec_model::device_taint_rule::spec::taint;
-use xebec_model::{device_taint, device_taint_rule, object};
+use xebec_model::object;
 
 use super::defaults::{keep_if_omitted, set_empty_status};
-use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of DeviceTaintRules.
@@ -30,15 +28,6 @@ impl Strategy for DeviceTaintRule {
         {
             taint::TIME_ADDED.set(new, now);
         }
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let taint = FieldRef::in_object(object, device_taint_rule::spec::TAINT);
-        let mut errors = Vec::new();
-        taint.at(device_taint::KEY).require(name::qualified, &mut errors);
-        taint.at(device_taint::VALUE).validate(name::label_value, &mut errors);
-        taint.at(device_taint::EFFECT).require_one_of(&["NoExecute", "NoSchedule", "None"], &mut errors);
-        errors
     }
 
     fn columns(&self, object: &Object, now: i64) -> Vec<Column> {

@@ -1,21 +1,19 @@
 //! Events of `events.k8s.io`, which are stored as core Events. Some fields have other names.
 
-use xebec_apimachinery::error::FieldError;
-use xebec_apimachinery::name;
 use xebec_apimachinery::object::Object;
 use xebec_model::event_v1::regarding;
 use xebec_model::field::{Field, Json, Text};
-use xebec_model::{event, event_series, event_v1, object};
+use xebec_model::{event, event_v1, object};
 
 use super::event::Event;
-use crate::field_ref::FieldRef;
 use crate::field_selector::selected_text;
 use crate::resource::{Column, StoredForm, Strategy};
 
-type EventField = Field<Object, Json>;
+/// A top-level field of an Event.
+pub type EventField = Field<Object, Json>;
 
 /// Fields with another name in core Events.
-const RENAMED_FIELDS: [(EventField, EventField); 7] = [
+pub const RENAMED_FIELDS: [(EventField, EventField); 7] = [
     (event_v1::REGARDING.untyped(), event::INVOLVED_OBJECT.untyped()),
     (event_v1::NOTE.untyped(), event::MESSAGE.untyped()),
     (event_v1::REPORTING_CONTROLLER.untyped(), event::REPORTING_COMPONENT.untyped()),
@@ -23,23 +21,6 @@ const RENAMED_FIELDS: [(EventField, EventField); 7] = [
     (event_v1::DEPRECATED_FIRST_TIMESTAMP.untyped(), event::FIRST_TIMESTAMP.untyped()),
     (event_v1::DEPRECATED_LAST_TIMESTAMP.untyped(), event::LAST_TIMESTAMP.untyped()),
     (event_v1::DEPRECATED_COUNT.untyped(), event::COUNT.untyped()),
-];
-
-/// Immutable fields. Only `series` counts repetitions.
-const IMMUTABLE_FIELDS: [EventField; 13] = [
-    event_v1::REGARDING.untyped(),
-    event_v1::RELATED.untyped(),
-    event_v1::REASON.untyped(),
-    event_v1::NOTE.untyped(),
-    event_v1::TYPE.untyped(),
-    event_v1::ACTION.untyped(),
-    event_v1::EVENT_TIME.untyped(),
-    event_v1::REPORTING_CONTROLLER.untyped(),
-    event_v1::REPORTING_INSTANCE.untyped(),
-    event_v1::DEPRECATED_SOURCE.untyped(),
-    event_v1::DEPRECATED_FIRST_TIMESTAMP.untyped(),
-    event_v1::DEPRECATED_LAST_TIMESTAMP.untyped(),
-    event_v1::DEPRECATED_COUNT.untyped(),
 ];
 
 const SELECTABLE_FIELDS: [Field<Object, Text>; 10] = [
@@ -58,44 +39,12 @@ const SELECTABLE_FIELDS: [Field<Object, Text>; 10] = [
 /// How these Events are stored.
 pub(crate) const STORED: StoredForm = StoredForm { group: "", plural: "events", encode, decode };
 
-/// The strategy of Events of `events.k8s.io`. The rules of core Events apply too.
+/// The strategy of Events of `events.k8s.io`.
 pub(crate) struct EventV1;
 
 impl Strategy for EventV1 {
     fn counts_for_generation(&self, _field: &str) -> bool {
         false
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        FieldRef::in_object(object, object::metadata::NAME)
-            .validate_unless_empty(name::dns_subdomain, &mut errors);
-        let time = FieldRef::in_object(object, event_v1::EVENT_TIME);
-        time.require_value(&mut errors);
-        FieldRef::in_object(object, event_v1::TYPE).require_one_of(&["Normal", "Warning"], &mut errors);
-        for (field, _) in RENAMED_FIELDS.iter().filter(|(field, _)| field.name().starts_with("deprecated")) {
-            let field = FieldRef::in_object(object, *field);
-            if !field.is_empty() && field.int() != Some(0) {
-                errors.push(field.invalid("needs to be unset"));
-            }
-        }
-        validate_series(object, &mut errors);
-        errors
-    }
-
-    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        if event_v1::SERIES.json(new) != event_v1::SERIES.json(old) {
-            validate_series(new, &mut errors);
-        }
-        for field in IMMUTABLE_FIELDS {
-            let new = FieldRef::in_object(new, field);
-            let old = FieldRef::in_object(old, field);
-            if ![&new, &old].iter().all(|field| field.is_empty() || field.int() == Some(0)) {
-                new.validate_immutable(&old, &mut errors);
-            }
-        }
-        errors
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
@@ -107,19 +56,6 @@ impl Strategy for EventV1 {
         encode(&mut stored);
         Event.columns(&stored, now)
     }
-}
-
-fn validate_series(object: &Object, errors: &mut Vec<FieldError>) {
-    let series = FieldRef::in_object(object, event_v1::SERIES);
-    if !series.is_set() {
-        return;
-    }
-    let count = series.at(event_series::COUNT);
-    let time = series.at(event_series::LAST_OBSERVED_TIME);
-    if count.int().unwrap_or_default() < 2 {
-        errors.push(count.invalid("should be at least 2"));
-    }
-    time.require_value(errors);
 }
 
 /// Converts an Event of `events.k8s.io` to a core Event.
@@ -146,7 +82,6 @@ fn rename(object: &mut Object, from: EventField, to: EventField) {
 
 #[cfg(test)]
 mod tests {
-    use expect_test::expect;
     use xebec_json::{Value, json};
 
     use super::*;
@@ -163,10 +98,6 @@ mod tests {
             "type": "Normal", "action": "Starting", "eventTime": "2026-11-24T09:59:00.000000Z",
             "reportingController": "example.com/runner", "reportingInstance": "runner-1"}),
         )
-    }
-
-    fn format_errors(errors: &[FieldError]) -> String {
-        errors.iter().map(|e| format!("{}: {}\n", e.field, e.message)).collect()
     }
 
     #[test]
@@ -188,35 +119,5 @@ mod tests {
         assert_eq!(row.unknown_fields(&older), Ok(Vec::new()));
         assert_eq!(older.get(&["deprecatedCount"]), Some(&json!(7)));
         assert_eq!(EventV1.columns(&older, 1_795_514_400)[0].cell, "30m");
-    }
-
-    #[test]
-    fn new_events_need_a_time_and_no_deprecated_fields() {
-        assert_eq!(format_errors(&EventV1.validate(&event())), "");
-        let mut invalid = event();
-        invalid.set(&["eventTime"], Value::Null);
-        invalid.set(&["type"], "Error");
-        invalid.set(&["deprecatedCount"], 3);
-        invalid.set(&["series"], json!({"count": 1}));
-        expect![[r#"
-            eventTime: Required value
-            type: Unsupported value: "Error": supported values: "Normal", "Warning"
-            deprecatedCount: Invalid value: 3: needs to be unset
-            series.count: Invalid value: 1: should be at least 2
-            series.lastObservedTime: Required value
-        "#]]
-        .assert_eq(&format_errors(&EventV1.validate(&invalid)));
-    }
-
-    #[test]
-    fn only_the_series_of_an_event_may_change() {
-        let mut later = event();
-        later.set(&["series"], json!({"count": 2, "lastObservedTime": "2026-11-24T10:00:00.000000Z"}));
-        assert_eq!(format_errors(&EventV1.validate_update(&later, &event())), "");
-        later.set(&["note"], "It does not");
-        expect![[r#"
-            note: Invalid value: "It does not": field is immutable
-        "#]]
-        .assert_eq(&format_errors(&EventV1.validate_update(&later, &event())));
     }
 }

@@ -1,8 +1,5 @@
 //! FlowSchemas and PriorityLevelConfigurations.
 
-mod spec_rules;
-
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_model::priority_level_configuration::spec as level;
 use xebec_model::priority_level_configuration::spec::limited::limit_response::queuing;
@@ -17,10 +14,6 @@ use crate::table_view::age;
 pub(crate) struct FlowSchema;
 
 impl Strategy for FlowSchema {
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        spec_rules::validate_schema(object)
-    }
-
     fn default_fields(&self, object: &mut Object) {
         set_default_if_zero(object, flow_schema::spec::MATCHING_PRECEDENCE, 1000);
     }
@@ -42,10 +35,6 @@ impl Strategy for FlowSchema {
 pub(crate) struct PriorityLevelConfiguration;
 
 impl Strategy for PriorityLevelConfiguration {
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        spec_rules::validate_level(object)
-    }
-
     fn default_fields(&self, object: &mut Object) {
         priority_level_configuration::SPEC.ensure(object);
         if level::LIMITED.is_set(object) {

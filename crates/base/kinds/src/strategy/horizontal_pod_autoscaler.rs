@@ -1,18 +1,13 @@
 //! HorizontalPodAutoscalers.
 
-mod scaling_rules;
-
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::{
     HorizontalPodAutoscalerBehavior, MetricSpec, MetricStatus, horizontal_pod_autoscaler as hpa,
     horizontal_pod_autoscaler_behavior as behavior, horizontal_pod_autoscaler_spec as spec,
     hpa_scaling_rules, metric_spec, metric_status, metric_target, metric_value_status,
-    replication_controller,
 };
 
-use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
 /// The maximum number of metrics in a cell. The rest is shown as a count.
@@ -33,27 +28,6 @@ impl Strategy for HorizontalPodAutoscaler {
         if let Some(behavior) = spec::BEHAVIOR.find_mut(spec) {
             default_behavior(behavior);
         }
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::in_object(object, hpa::SPEC);
-        let mut errors = Vec::new();
-        spec.at(spec::scale_target_ref::KIND).require_value(&mut errors);
-        spec.at(spec::scale_target_ref::NAME).require_value(&mut errors);
-        let version = spec.at(spec::scale_target_ref::API_VERSION);
-        if !version.text().contains('/')
-            && spec.get(spec::scale_target_ref::KIND) != replication_controller::KIND.name
-        {
-            errors.push(version.invalid("apiVersion must specify API group, such as apps/v1"));
-        }
-        scaling_rules::validate(&spec, &mut errors);
-        let max = spec.at(spec::MAX_REPLICAS);
-        if max.int().unwrap_or_default() < 1 {
-            errors.push(max.invalid("must be greater than 0"));
-        } else if max.int() < spec.at(spec::MIN_REPLICAS).int() {
-            errors.push(max.invalid("must be greater than or equal to `minReplicas`"));
-        }
-        errors
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {

@@ -32,7 +32,7 @@ const ANNOTATIONS: [&str; 6] = [
 pub(crate) const STORED: StoredForm =
     StoredForm { group: "autoscaling", plural: "horizontalpodautoscalers", encode, decode };
 
-/// The strategy of HorizontalPodAutoscalers in this version. The rules are those of the stored form.
+/// The strategy of HorizontalPodAutoscalers in this version. The defaults are those of the stored form.
 pub(crate) struct HorizontalPodAutoscalerV1;
 
 impl Strategy for HorizontalPodAutoscalerV1 {

@@ -1,8 +1,5 @@
 //! Ingresses.
 
-mod validate;
-
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_model::{ingress, ingress_load_balancer_ingress as balancer, ingress_rule};
 
@@ -13,14 +10,6 @@ use crate::resource::{Column, Strategy};
 pub(crate) struct Ingress;
 
 impl Strategy for Ingress {
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        validate::ingress(object)
-    }
-
-    fn validate_create(&self, object: &Object) -> Vec<FieldError> {
-        validate::class_annotation(object)
-    }
-
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         vec![
             Column::new("CLASS", or_none(ingress::spec::INGRESS_CLASS_NAME.get(object))),

@@ -1,32 +1,18 @@
 //! Jobs.
 
 pub(super) mod job_spec;
-mod job_status;
-mod outcome_policies;
-mod template_update;
 
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
-use xebec_apimachinery::{name, time};
-use xebec_model::field::{Field, Json, Map, Text};
+use xebec_apimachinery::time;
+use xebec_model::field::{Field, Map, Text};
 use xebec_model::job::{self, spec, status};
-use xebec_model::{CompletionMode, PodReplacementPolicy, condition, object};
+use xebec_model::{CompletionMode, PodReplacementPolicy, condition};
 
 use super::pod_template::{self, wide_columns};
-use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 
 const UID_LABEL: &str = "batch.kubernetes.io/controller-uid";
 const NAME_LABEL: &str = "batch.kubernetes.io/job-name";
-
-/// Immutable fields, in addition to the selector and the template.
-const IMMUTABLE_FIELDS: [Field<Object, Json>; 5] = [
-    spec::COMPLETION_MODE.untyped(),
-    spec::POD_FAILURE_POLICY.untyped(),
-    spec::BACKOFF_LIMIT_PER_INDEX.untyped(),
-    spec::MANAGED_BY.untyped(),
-    spec::SUCCESS_POLICY.untyped(),
-];
 
 /// The strategy of Jobs.
 pub(crate) struct Job;
@@ -38,53 +24,6 @@ impl Strategy for Job {
             generate_selector(object);
         }
         pod_template::default_own_labels(object);
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let mut errors = job_spec::validate(&FieldRef::in_object(object, job::SPEC));
-        let selector = FieldRef::in_object(object, spec::SELECTOR);
-        if selector.is_set() {
-            pod_template::validate_label_selector(&selector, &mut errors);
-            pod_template::validate_selector_matches(object, &mut errors);
-        } else if spec::MANUAL_SELECTOR.get(object) {
-            errors.push(selector.required("when manualSelector is true"));
-        }
-        errors.extend(validate_hostnames(object));
-        errors
-    }
-
-    fn validate_create(&self, object: &Object) -> Vec<FieldError> {
-        let selector = FieldRef::in_object(object, spec::SELECTOR);
-        let generated = generated_labels(object.uid(), object.name());
-        if spec::MANUAL_SELECTOR.get(object) || !selector.is_set() {
-            return Vec::new();
-        }
-        let labels = FieldRef::in_object(object, spec::template::metadata::LABELS);
-        let wrong = generated.iter().filter(|(key, value)| labels.key(key).text() != *value);
-        let mut errors: Vec<_> = wrong
-            .map(|(key, value)| labels.key(key).invalid(&format!("must be '{value}'; remove this label")))
-            .collect();
-        if !selector.part().parse().matches_labels(generated.into_iter()) {
-            errors.push(selector.invalid("`selector` not auto-generated; remove it, or set manualSelector"));
-        }
-        errors
-    }
-
-    fn validate_status(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        job_status::validate(new, old)
-    }
-
-    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let mut errors = pod_template::validate_selector_unchanged(new, old);
-        errors.extend(validate_unchanged(new, old, &IMMUTABLE_FIELDS));
-        errors.extend(template_update::validate(new, old));
-        let completions = FieldRef::in_object(new, spec::COMPLETIONS);
-        if !is_indexed(new) {
-            completions.validate_immutable(&FieldRef::in_object(old, spec::COMPLETIONS), &mut errors);
-        } else if ![spec::COMPLETIONS.find(old), spec::PARALLELISM.find(new)].contains(&completions.int()) {
-            errors.push(completions.invalid("can only be modified in tandem with spec.parallelism"));
-        }
-        errors
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
@@ -107,10 +46,6 @@ impl Strategy for Job {
         columns.extend(wide_columns(object));
         columns
     }
-}
-
-fn is_indexed(job: &Object) -> bool {
-    spec::COMPLETION_MODE.is(job, CompletionMode::Indexed)
 }
 
 fn default_spec(job: &mut Object) {
@@ -148,19 +83,10 @@ fn generate_selector(job: &mut Object) {
     }
 }
 
-fn generated_labels<'a>(uid: &'a str, name: &'a str) -> [(&'a str, &'a str); 4] {
+/// The labels that the pods of a Job get, unless it has a manual selector.
+#[must_use]
+pub fn generated_labels<'a>(uid: &'a str, name: &'a str) -> [(&'a str, &'a str); 4] {
     [(UID_LABEL, uid), (NAME_LABEL, name), ("controller-uid", uid), ("job-name", name)]
-}
-
-/// The pods of an indexed Job have the host names `NAME-INDEX`.
-fn validate_hostnames(job: &Object) -> Option<FieldError> {
-    let completions = spec::COMPLETIONS.get(job);
-    if !is_indexed(job) || completions <= 0 {
-        return None;
-    }
-    let longest = format!("{}-{}", job.name(), completions - 1);
-    let why = format!("the pod host name {longest} would be invalid: {}", name::dns_label(&longest).err()?);
-    Some(FieldRef::in_object(job, object::metadata::NAME).invalid(&why))
 }
 
 fn status(job: &Object) -> String {

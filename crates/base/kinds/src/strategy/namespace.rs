@@ -1,13 +1,9 @@
 //! Namespaces.
 
-use xebec_apimachinery::error::FieldError;
-use xebec_apimachinery::name::{self, RuleResult};
 use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::{NamespacePhase, namespace, object};
 
-use crate::admission::pod_security::{self, Level};
-use crate::field_ref::FieldRef;
 use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 
@@ -17,10 +13,6 @@ const NAME_LABEL: &str = "kubernetes.io/metadata.name";
 pub(crate) struct Namespace;
 
 impl Strategy for Namespace {
-    fn validate_name(&self, name: &str) -> RuleResult {
-        name::dns_label(name)
-    }
-
     fn prepare_create(&self, object: &mut Object) {
         if !namespace::spec::FINALIZERS.get(object).contains("kubernetes") {
             namespace::spec::FINALIZERS.push(object, "kubernetes");
@@ -41,24 +33,6 @@ impl Strategy for Namespace {
             object::metadata::LABELS.insert(object, NAME_LABEL, name);
         }
         namespace::status::PHASE.set_default(object, NamespacePhase::Active);
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        for finalizer in FieldRef::in_object(object, namespace::spec::FINALIZERS).elements() {
-            finalizer.require(name::qualified, &mut errors);
-        }
-        let labels = object::metadata::LABELS;
-        for label in ["enforce", "audit", "warn"].map(pod_security::label) {
-            if let Some(level) = labels.get(object).get(&label)
-                && Level::parse(level).is_none()
-            {
-                let why =
-                    format!("Invalid value: {level:?}: must be one of privileged, baseline, restricted");
-                errors.push(FieldError::invalid(format!("{labels}[{label}]"), why));
-            }
-        }
-        errors
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {

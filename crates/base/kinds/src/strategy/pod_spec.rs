@@ -1,23 +1,7 @@
-//! The pod spec, which pods and the templates of all workloads share. The defaults are here, the
-//! validation is in the submodules.
+//! The defaults of the pod spec, which pods and the templates of all workloads share.
 
-mod affinity;
-mod certificate_projections;
-mod containers;
-mod env;
-pub(super) mod ephemeral_containers;
-mod network;
-pub(super) mod pod_resources;
-mod probes;
-pub(super) mod resize;
-mod resources;
-mod restart;
-mod scheduling;
-mod sysctls;
-mod validate;
-mod volumes;
-
-use xebec_model::field::Field;
+use xebec_json::SmolStr;
+use xebec_model::field::{Field, List, Parent as _};
 use xebec_model::{
     Container, ContainerPort, DnsPolicy, DownwardApiVolumeFile, HttpGetAction, LifecycleHandler,
     ObjectFieldSelector, PodSpec, Probe, Protocol, PullPolicy, ResourceRequirements, RestartPolicy,
@@ -29,15 +13,15 @@ use xebec_model::{
 
 use super::defaults::{drop_if_blank, set_default_if_zero};
 use super::volume_source;
-use crate::admission::pod_resize::CONTAINER_LISTS;
-pub(crate) use env::validate_resource_ref;
-pub(crate) use resize::validate_policies as validate_resize_policies;
-pub(crate) use scheduling::{validate_node_requirement, validate_toleration};
-pub(super) use validate::{PodOwner, validate};
 
-const PROBES: [Field<Container, Probe>; 3] =
+/// The lists of containers that have resources.
+pub const CONTAINER_LISTS: [Field<PodSpec, List<Container>>; 2] =
+    [pod_spec::CONTAINERS, pod_spec::INIT_CONTAINERS];
+/// The probes of a container.
+pub const PROBES: [Field<Container, Probe>; 3] =
     [container::LIVENESS_PROBE, container::READINESS_PROBE, container::STARTUP_PROBE];
-const HOOKS: [Field<Container, LifecycleHandler>; 2] =
+/// The lifecycle hooks of a container.
+pub const HOOKS: [Field<Container, LifecycleHandler>; 2] =
     [container::lifecycle::POST_START, container::lifecycle::PRE_STOP];
 
 /// Sets the defaults of the Kubernetes API reference.
@@ -132,7 +116,7 @@ fn default_http_get(action: Option<&mut HttpGetAction>) {
 }
 
 fn default_volume(volume: &mut Volume) {
-    if volumes::source_names(volume).next().is_none() {
+    if source_names(volume).next().is_none() {
         volume::EMPTY_DIR.ensure(volume);
     }
     for (source, mode) in [
@@ -217,4 +201,10 @@ fn default_host_port(port: &mut ContainerPort) {
     {
         container_port::HOST_PORT.set(port, number);
     }
+}
+
+/// The names of the fields that give a volume a source.
+pub fn source_names(volume: &Volume) -> impl Iterator<Item = &str> {
+    let names = volume.entries().into_iter().flat_map(|fields| fields.keys().map(SmolStr::as_str));
+    names.filter(|name| *name != volume::NAME.name())
 }

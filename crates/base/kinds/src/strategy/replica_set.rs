@@ -1,11 +1,9 @@
 //! ReplicaSets.
 
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_model::replica_set::{spec, status};
 
 use super::pod_template::{self, wide_columns};
-use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of ReplicaSets.
@@ -15,18 +13,6 @@ impl Strategy for ReplicaSet {
     fn default_fields(&self, object: &mut Object) {
         spec::REPLICAS.set_default(object, 1);
         pod_template::default_fields(object, spec::TEMPLATE);
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        FieldRef::in_object(object, spec::REPLICAS).validate_not_negative(&mut errors);
-        FieldRef::in_object(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
-        errors.extend(pod_template::validate_workload(object));
-        errors
-    }
-
-    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        pod_template::validate_selector_unchanged(new, old)
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {

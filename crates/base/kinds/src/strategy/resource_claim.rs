@@ -1,21 +1,17 @@
 //! ResourceClaims and their templates, and the DeviceClasses and ResourceSlices that they draw on.
 
-mod device_requests;
-
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::field::{Field, Part, Text};
 use xebec_model::resource_slice::spec as slice;
 use xebec_model::{
-    AllocationMode, DeviceToleration, ExactDeviceRequest, ResourceClaimSpec, device_class, device_request,
-    device_request_allocation_result, device_toleration, exact_device_request, object, resource_claim,
+    AllocationMode, DeviceToleration, ExactDeviceRequest, ResourceClaimSpec, device_request,
+    device_request_allocation_result, device_toleration, exact_device_request, resource_claim,
     resource_claim_spec, resource_claim_template, resource_claim_template_spec,
 };
 
 use super::cell_format::or_none;
 use super::defaults::{set_default_if_zero, set_empty_status};
-use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 
@@ -32,14 +28,6 @@ impl Strategy for ResourceClaim {
         for result in resource_claim::status::allocation::devices::RESULTS.items_mut(object) {
             device_request_allocation_result::TOLERATIONS.items_mut(result).for_each(default_toleration);
         }
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        device_requests::validate(&FieldRef::in_object(object, resource_claim::spec::DEVICES))
-    }
-
-    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        validate_unchanged(new, old, &[object::SPEC])
     }
 
     fn columns(&self, claim: &Object, _now: i64) -> Vec<Column> {
@@ -65,41 +53,15 @@ impl Strategy for ResourceClaimTemplate {
             default_spec(spec);
         }
     }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        device_requests::validate(&FieldRef::in_object(object, resource_claim_template::spec::spec::DEVICES))
-    }
-
-    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        validate_unchanged(new, old, &[object::SPEC])
-    }
-}
-
-/// The strategy of DeviceClasses.
-pub(crate) struct DeviceClass;
-
-impl Strategy for DeviceClass {
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        device_requests::validate_selectors(
-            &FieldRef::in_object(object, device_class::spec::SELECTORS),
-            &mut errors,
-        );
-        errors
-    }
 }
 
 /// The fields of a ResourceSlice that are columns, and that selectors may use.
-const SLICE_FIELDS: [Field<Object, Text>; 3] = [slice::NODE_NAME, slice::DRIVER, slice::pool::NAME];
+pub const SLICE_FIELDS: [Field<Object, Text>; 3] = [slice::NODE_NAME, slice::DRIVER, slice::pool::NAME];
 
 /// The strategy of ResourceSlices.
 pub(crate) struct ResourceSlice;
 
 impl Strategy for ResourceSlice {
-    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        validate_unchanged(new, old, &SLICE_FIELDS)
-    }
-
     fn selectable_field(&self, slice: &Object, field: &str) -> Option<String> {
         selected_text(slice, field, &SLICE_FIELDS)
     }

@@ -1,11 +1,8 @@
-//! Services: defaults and validation. The API server chooses IP families, and allocates ClusterIPs and node ports.
+//! Services. The API server chooses IP families, and allocates ClusterIPs and node ports.
 
 mod columns;
 mod update;
-mod validate;
 
-use xebec_apimachinery::error::FieldError;
-use xebec_apimachinery::name::{self, RuleResult};
 use xebec_apimachinery::object::Object;
 use xebec_model::service::{spec, status};
 use xebec_model::{
@@ -19,10 +16,6 @@ use crate::resource::{Column, Strategy};
 pub(crate) struct Service;
 
 impl Strategy for Service {
-    fn validate_name(&self, name: &str) -> RuleResult {
-        name::dns_label(name)
-    }
-
     fn prepare_update(&self, new: &mut Object, old: &Object) {
         update::restore_omitted_fields(new, old);
     }
@@ -38,14 +31,6 @@ impl Strategy for Service {
         if spec::TYPE.is(object, ServiceType::LoadBalancer) {
             default_address_modes(object);
         }
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        validate::service(object)
-    }
-
-    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        update::validate(new, old)
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
@@ -100,12 +85,15 @@ fn default_policies(service: &mut Object) {
     }
 }
 
-fn has_node_ports(service: &Object) -> bool {
+/// Whether the type of a Service gives it node ports.
+#[must_use]
+pub fn has_node_ports(service: &Object) -> bool {
     matches!(spec::TYPE.find(service), Some(ServiceType::NodePort | ServiceType::LoadBalancer))
 }
 
 /// Whether a Service has external addresses or ports. `externalTrafficPolicy` applies to these.
-fn is_externally_accessible(service: &Object) -> bool {
+#[must_use]
+pub fn is_externally_accessible(service: &Object) -> bool {
     let is_cluster_ip = spec::TYPE.text(service).is_empty() || spec::TYPE.is(service, ServiceType::ClusterIp);
     has_node_ports(service) || is_cluster_ip && !spec::EXTERNAL_IPS.get(service).is_empty()
 }
@@ -121,4 +109,10 @@ fn default_addresses(service: &mut Object) {
         (Some(cluster_ip), None) => spec::CLUSTER_IPS.set(service, [cluster_ip.to_owned()]),
         _ => {}
     }
+}
+
+/// Whether a Service is only an alias in DNS.
+#[must_use]
+pub fn is_external_name(service: &Object) -> bool {
+    spec::TYPE.is(service, ServiceType::ExternalName)
 }

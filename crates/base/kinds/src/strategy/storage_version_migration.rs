@@ -1,13 +1,10 @@
 //! StorageVersionMigrations. Each names one resource, which cannot change.
 
-use xebec_apimachinery::error::FieldError;
-use xebec_apimachinery::name;
 use xebec_apimachinery::object::Object;
 use xebec_model::{group_resource, storage_version_migration as migration, storage_version_migration_spec};
 
 use super::cell_format::{true_condition, with_group};
 use super::defaults::set_empty_status;
-use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 
 /// The strategy of StorageVersionMigrations.
@@ -23,18 +20,6 @@ impl Strategy for StorageVersionMigration {
         if let Some(resource) = storage_version_migration_spec::RESOURCE.find_mut(spec) {
             group_resource::GROUP.set_default(resource, "");
         }
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let resource = FieldRef::in_object(object, migration::spec::RESOURCE);
-        let mut errors = Vec::new();
-        resource.at(group_resource::RESOURCE).require(name::dns1035_label, &mut errors);
-        resource.at(group_resource::GROUP).validate_unless_empty(name::dns_subdomain, &mut errors);
-        errors
-    }
-
-    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        validate_unchanged(new, old, &[migration::SPEC])
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {

@@ -1,12 +1,8 @@
-//! Volume sources, which pods, PersistentVolumes and VolumeAttachments share.
+//! The defaults of volume sources, which pods, PersistentVolumes and VolumeAttachments share.
 
-use xebec_apimachinery::error::FieldError;
-use xebec_apimachinery::name::RuleResult;
 use xebec_apimachinery::object::Object;
-use xebec_model::field::{Field, Json, Map};
+use xebec_model::field::Field;
 use xebec_model::{PersistentVolumeSpec, Volume, volume};
-
-use crate::field_ref::FieldRef;
 
 /// Sets the defaults of the source of a pod's volume.
 pub(super) fn default_fields(volume: &mut Volume) {
@@ -38,28 +34,6 @@ pub(super) fn default_persistent(object: &mut Object, spec: Field<Object, Persis
     if let Some(spec) = spec.json_mut(object) {
         default_fields(Volume::from_json_mut(spec));
     }
-}
-
-/// A path without `..`, which would lead out of its folder.
-pub(crate) fn without_parent_steps(path: &str) -> RuleResult {
-    if path.split('/').any(|part| part == "..") { Err("must not contain '..'".into()) } else { Ok(()) }
-}
-
-/// Requires exactly one source, given the names of those that are set. Returns the first name.
-pub(super) fn require_one<'a, T>(
-    volume: &FieldRef<'_, T>,
-    mut sources: impl Iterator<Item = &'a str>,
-    errors: &mut Vec<FieldError>,
-) -> Option<&'a str> {
-    let first = sources.next();
-    if first.is_none() {
-        errors.push(volume.required("must specify a volume type"));
-    }
-    for extra in sources {
-        errors
-            .push(volume.cast::<Map<Json>>().key(extra).forbidden("may not specify more than 1 volume type"));
-    }
-    first
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_model::api_service::status::CONDITIONS;
 use xebec_model::{Condition, ConditionStatus, condition};
+use xebec_validation::validation_of;
 
 use super::API_SERVICES;
 use crate::outbound::EndpointError;
@@ -32,8 +33,10 @@ impl Availability {
 
     /// The condition of an invalid APIService, which an earlier release may have stored.
     pub(super) fn from_violations(service: &Object) -> Option<Self> {
-        let violation =
-            resource_table::by_storage_name(API_SERVICES)?.strategy.validate(service).into_iter().next()?;
+        let violation = validation_of(resource_table::by_storage_name(API_SERVICES)?)
+            .validate(service)
+            .into_iter()
+            .next()?;
         Some(Self::failed("Invalid", format!("{}: {}", violation.field, violation.message)))
     }
 

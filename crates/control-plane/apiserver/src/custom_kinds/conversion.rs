@@ -7,10 +7,10 @@ use futures::future::BoxFuture;
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::object::Object;
 use xebec_json::Value;
-use xebec_kinds::custom::conversion_review::ConversionReview;
 use xebec_kinds::custom::{CustomVersion, KindDefinition};
 use xebec_kinds::resource::Resource;
 use xebec_model::{object, webhook_conversion};
+use xebec_validation::conversion_review::ConversionReview;
 
 use super::ServedKinds;
 use crate::outbound::WebhookClient;

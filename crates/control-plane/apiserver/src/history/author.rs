@@ -3,9 +3,9 @@
 use xebec_apimachinery::excerpt::shorten;
 use xebec_apimachinery::object::Object;
 use xebec_history::is_replaced_by_controller;
-use xebec_kinds::object_part::ObjectPart;
 use xebec_model::{condition, pod};
 use xebec_state::ChangeAuthor;
+use xebec_validation::object_part::ObjectPart;
 
 use crate::pipeline::AdmissionContext;
 

@@ -14,6 +14,7 @@ use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_model::object::metadata::MANAGED_FIELDS;
 use xebec_model::{certificate_signing_request, object};
+use xebec_validation::preparation;
 
 use crate::pipeline::{AdmissionContext, defaulting};
 
@@ -62,7 +63,7 @@ impl FieldOwners {
 /// Without this, a field that a client omits would look removed although it keeps its value.
 fn with_defaults(admission: &AdmissionContext<'_>, mut object: Object, old: Option<&Object>) -> Object {
     if let Some(old) = old {
-        admission.target.row.strategy.prepare_update(&mut object, old);
+        preparation::prepare_update(&admission.target.row, &mut object, old);
     } else {
         // A Job's selector is generated from the uid, and is not the client's.
         object::metadata::UID.remove(&mut object);

@@ -8,6 +8,7 @@ use xebec_messages::pod_rejection::{IS_FORBIDDEN, missing_account};
 use xebec_model::object::metadata::OWNER_REFERENCES;
 use xebec_model::pod::spec;
 use xebec_state::Key;
+use xebec_validation::preparation;
 
 use super::AdmissionContext;
 use super::plugins::{account_token, memory_toleration, node_tolerations, priority, token_volume};
@@ -21,9 +22,9 @@ pub(crate) fn run(
     let row = &admission.target.row;
     drop_repeated_owners(new);
     match old {
-        None => row.strategy.prepare_create(new),
+        None => preparation::prepare_create(row, new),
         Some(old) => {
-            row.strategy.prepare_update(new, old);
+            preparation::prepare_update(row, new, old);
             row.strategy.record_change_time(new, old, admission.now);
         }
     }

@@ -8,9 +8,9 @@ mod measured_objects;
 
 use std::sync::Arc;
 
+use xebec_admission::quota::{self, QuotaMeter, sum_usage};
 use xebec_apimachinery::error::ApiError;
 use xebec_apimachinery::object::Object;
-use xebec_kinds::admission::quota::{self, QuotaMeter, sum_usage};
 use xebec_kinds::admission::resource_list::ResourceList;
 use xebec_messages::pod_rejection::EXCEEDED_QUOTA;
 use xebec_state::{Key, Precondition};

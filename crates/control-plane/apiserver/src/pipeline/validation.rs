@@ -8,10 +8,10 @@ use std::collections::{HashMap, HashSet};
 use xebec_apimachinery::error::{ApiError, FieldError};
 use xebec_apimachinery::object::Object;
 use xebec_kinds::custom::DEFINITIONS;
-use xebec_kinds::object_part::ObjectPart;
-use xebec_kinds::type_rules::BlankValues;
-use xebec_kinds::{metadata, type_rules};
 use xebec_model::pod;
+use xebec_validation::object_part::ObjectPart;
+use xebec_validation::type_rules::BlankValues;
+use xebec_validation::{metadata, type_rules, validation_of};
 
 use super::AdmissionContext;
 use super::plugins::{routing_size, signer_access, signing_request};
@@ -47,7 +47,7 @@ pub(crate) fn check_subresource(
     let row = &admission.target.row;
     let mut causes = metadata::validate_update(new, old);
     if admission.target.subresource == "status" {
-        causes.extend(row.strategy.validate_status(new, old));
+        causes.extend(validation_of(row).validate_status(new, old));
         causes.extend(certificate_fields::check_status(row, new, old, admission.now));
     }
     if admission.ctx.is_from_client() {
@@ -89,16 +89,18 @@ pub(crate) fn run(
     if let Some(old) = &mut defaulted {
         super::defaulting::run(admission, old);
     }
-    causes.extend(added_violations(new, defaulted.as_ref(), |object| row.strategy.validate(object)));
+    causes.extend(added_violations(new, defaulted.as_ref(), |object| validation_of(row).validate(object)));
     if row.storage_name() == DEFINITIONS {
         causes.extend(schema_rules::check(new, old));
     }
     causes.extend(certificate_fields::check(row, new, old));
     causes.extend(match &defaulted {
-        None => row.strategy.validate_create(new),
-        Some(old) => {
-            row.strategy.validate_part_update(admission.target.part().unwrap_or(ObjectPart::Whole), new, old)
-        }
+        None => validation_of(row).validate_create(new),
+        Some(old) => validation_of(row).validate_part_update(
+            admission.target.part().unwrap_or(ObjectPart::Whole),
+            new,
+            old,
+        ),
     });
     if admission.ctx.is_from_client() {
         if old.is_none() && row.built_in_kind() == Some(pod::KIND.name) {

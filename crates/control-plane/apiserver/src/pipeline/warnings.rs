@@ -2,7 +2,7 @@
 //! leader's controllers and node agents get none, as nobody reads them.
 
 use xebec_apimachinery::object::Object;
-use xebec_kinds::{unsupported, warnings};
+use xebec_validation::{unsupported, warnings};
 
 use super::AdmissionContext;
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_apimachinery::object::Object;
-use xebec_kinds::object_part::ObjectPart;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_state::Key;
+use xebec_validation::object_part::ObjectPart;
 
 /// A resource, with the namespace, name and subresource of a request.
 #[derive(Clone)]

@@ -3,8 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 use xebec_apimachinery::object::Object;
-use xebec_kinds::admission::pod_security::{Level, label};
 use xebec_model::object::metadata::LABELS;
+use xebec_validation::admission::pod_security::{Level, label};
 
 /// The level and version of each mode, and the exempt namespaces.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]

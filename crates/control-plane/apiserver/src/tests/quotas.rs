@@ -1,8 +1,8 @@
 //! What a ResourceQuota counts, and what that costs.
 
+use xebec_admission::quota::EXTENDED_CLAIM;
 use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Value, json};
-use xebec_kinds::admission::quota::EXTENDED_CLAIM;
 use xebec_tests::allocations::AllocationMeter;
 
 use super::{TestServer, admin, api, config_map, object, pod, target};

@@ -4,10 +4,10 @@
 //! transaction that deletes the pod also writes them to the budget's status, so the second of two
 //! concurrent evictions is decided again.
 
+use xebec_admission::disruption::{self, DisruptionBudgetStatus};
 use xebec_apimachinery::error::{ApiError, FieldError, Reason};
 use xebec_apimachinery::object::Object;
 use xebec_json::json;
-use xebec_kinds::admission::disruption::{self, DisruptionBudgetStatus};
 use xebec_model::object::metadata;
 use xebec_model::pod::{self, is_active, is_ready, phase};
 use xebec_model::{PodPhase, UnhealthyPodPolicy, eviction, pod_disruption_budget};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use xebec_apimachinery::error::ApiError;
 use xebec_apimachinery::object::Object;
-use xebec_kinds::object_part::ObjectPart;
 use xebec_state::{ObjectEntry, State};
+use xebec_validation::object_part::ObjectPart;
 
 use super::{method_not_allowed, read_lossy, scale, stored_form};
 use crate::pipeline::{Selectors, attributes, refused};

@@ -6,6 +6,7 @@
 use xebec_apimachinery::error::{ApiError, FieldError};
 use xebec_apimachinery::object::Object;
 use xebec_kinds::{decoding, resource_table};
+use xebec_validation::validation_of;
 
 use crate::Target;
 
@@ -36,11 +37,11 @@ pub(super) fn encode(target: &Target, mut object: Object, old: Option<&Object>) 
         |name: &str, causes: Vec<FieldError>| Err(ApiError::invalid(row.group(), row.kind(), name, causes));
     row.normalize(&mut object);
     let causes = match old {
-        None => row.strategy.validate(&object),
+        None => validation_of(row).validate(&object),
         Some(old) => {
             let mut old = decode(target, old.clone());
             row.normalize(&mut old);
-            row.strategy.validate_update(&object, &old)
+            validation_of(row).validate_update(&object, &old)
         }
     };
     if !causes.is_empty() {

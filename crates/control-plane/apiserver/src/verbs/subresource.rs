@@ -3,11 +3,11 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_apply::{FieldSet, WriteScope};
-use xebec_kinds::admission::pod_resize;
-use xebec_kinds::object_part::ObjectPart;
 use xebec_kinds::resource::Resource;
 use xebec_model::field::{Field, Json, is_empty};
 use xebec_model::{namespace, object, pod};
+use xebec_validation::admission::pod_resize;
+use xebec_validation::object_part::ObjectPart;
 
 use super::scale;
 use crate::object_rules::{managed_fields, metadata};

@@ -7,9 +7,10 @@ use futures::TryFutureExt as _;
 use futures::future::BoxFuture;
 use xebec_apimachinery::error::ApiError;
 use xebec_apimachinery::object::Object;
-use xebec_kinds::object_part::ObjectPart;
 use xebec_model::object;
 use xebec_state::Precondition;
+use xebec_validation::object_part::ObjectPart;
+use xebec_validation::preparation;
 
 use super::{
     WrittenObject, allocate, create, method_not_allowed, read_converted, remove_object, revision, scale,
@@ -209,7 +210,7 @@ async fn admit_progress(
     old: &Object,
     owners: FieldOwners,
 ) -> Result<(), ApiError> {
-    admission.target.row.strategy.prepare_status(new, old, admission.now);
+    preparation::prepare_status(&admission.target.row, new, old, admission.now);
     subresource::default_status(&admission.target.row, new);
     pipeline::admit_subresource(admission, new, old).await?;
     owners.record(admission, new, Some(old)).await;

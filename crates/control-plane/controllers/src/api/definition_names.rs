@@ -12,7 +12,6 @@ use jiff::Timestamp;
 use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_kinds::custom::{CustomKind, DEFINITIONS, is_established};
-use xebec_kinds::resource_table;
 use xebec_model::ConditionStatus::{False, True};
 use xebec_model::custom_resource_definition as crd;
 use xebec_model::field::Part;
@@ -43,7 +42,7 @@ impl Controller for DefinitionNames {
         let mut plan = Plan::empty();
         for old in pending {
             let mut new = old.clone();
-            write_status(&mut new, &mut claims, now);
+            write_status(view, &mut new, &mut claims, now);
             plan.update_status(&old, new);
         }
         plan
@@ -83,12 +82,12 @@ fn read_group(view: &dyn ClusterView, group: &str) -> (NameClaims, Vec<Object>) 
     (claims, pending)
 }
 
-fn write_status(object: &mut Object, claims: &mut NameClaims, now: Timestamp) {
+fn write_status(view: &dyn ClusterView, object: &mut Object, claims: &mut NameClaims, now: Timestamp) {
     let set = |object: &mut Object, kind: &str, status, reason: &str, message: &str| {
         conditions::replace(object, &NewCondition { kind, status, reason, message: message.to_owned() }, now);
     };
     let was_established = is_established(object);
-    if !was_established && let Some(FieldError { field, message, .. }) = first_violation(object) {
+    if !was_established && let Some(FieldError { field, message, .. }) = first_violation(view, object) {
         return set(object, ESTABLISHED, False, "InvalidDefinition", &format!("{field}: {message}"));
     }
     let requested = crd::spec::NAMES.find(object).cloned().unwrap_or_default();
@@ -106,6 +105,6 @@ fn write_status(object: &mut Object, claims: &mut NameClaims, now: Timestamp) {
 }
 
 /// Earlier releases stored definitions that are refused today.
-fn first_violation(object: &Object) -> Option<FieldError> {
-    resource_table::by_storage_name(DEFINITIONS)?.strategy.validate(object).into_iter().next()
+fn first_violation(view: &dyn ClusterView, object: &Object) -> Option<FieldError> {
+    view.validate_definition(object).into_iter().next()
 }

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use xebec_admission::quota::{self, CountedObjects, ObjectUsage, QuotaMeter};
 use xebec_apimachinery::object::Object;
-use xebec_kinds::admission::quota::{self, CountedObjects, ObjectUsage, QuotaMeter};
 use xebec_kinds::resource::Resource;
 
 use crate::controller::{Controller, ObjectKey};

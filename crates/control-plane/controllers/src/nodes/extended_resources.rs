@@ -4,9 +4,9 @@
 //! Nodes that advertise such a resource themselves come first: a pod gets a claim only if it fits on none.
 
 use jiff::Timestamp;
+use xebec_admission::quota::{CLASS_RESOURCE_PREFIX, EXTENDED_CLAIM};
 use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
-use xebec_kinds::admission::quota::{CLASS_RESOURCE_PREFIX, EXTENDED_CLAIM};
 use xebec_model::object::metadata;
 use xebec_model::pod::{FAILED_CLAIM_CREATION, node_name};
 use xebec_model::resources::requests;

@@ -2,8 +2,8 @@
 //! is informational: the API server counts again for each eviction.
 
 use jiff::Timestamp;
+use xebec_admission::disruption;
 use xebec_apimachinery::object::Object;
-use xebec_kinds::admission::disruption;
 use xebec_model::ConditionStatus::{False, True};
 use xebec_model::{LabelSelectorSpec, pod_disruption_budget as pdb};
 

@@ -5,12 +5,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::selector::LabelSelector;
 use xebec_controllers::{AutoscalerMemory, ClusterSettings, ClusterView, ObjectKey, ObjectLink, StorageLink};
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
+use xebec_kinds::resource_table;
+use xebec_model::custom_resource_definition;
 use xebec_state::{Key, ObjectEntry, State, json_scan};
+use xebec_validation::validation_of;
 
 use crate::leader::driver::WorkItem;
 use crate::leader::object_index::{IndexKey, ObjectIndex};
@@ -110,6 +114,10 @@ impl ClusterView for StateView {
 
     fn count_in_namespace(&self, resource: &str, namespace: &str) -> usize {
         self.state.list(resource, Some(namespace)).count()
+    }
+
+    fn validate_definition(&self, definition: &Object) -> Vec<FieldError> {
+        validation_of(resource_table::stored_kind(custom_resource_definition::KIND)).validate(definition)
     }
 
     fn kinds(&self) -> Arc<KindRegistry> {

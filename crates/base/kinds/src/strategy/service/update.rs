@@ -2,15 +2,13 @@
 
 use std::collections::{HashMap, HashSet};
 
-use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::field::{Field, Json};
 use xebec_model::service::spec;
 use xebec_model::{ServicePort, ServiceType, service_port};
 
-use super::{has_node_ports, is_externally_accessible};
-use crate::field_ref::{FieldRef, validate_unchanged};
+use super::{has_node_ports, is_external_name, is_externally_accessible};
 use crate::strategy::defaults::keep_if_omitted;
 
 /// The addresses of a Service, and the fields that describe them.
@@ -48,10 +46,6 @@ pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
     } else if !has_node_ports(new) && has_node_ports(old) {
         drop_node_ports(new, old);
     }
-}
-
-fn is_external_name(service: &Object) -> bool {
-    spec::TYPE.is(service, ServiceType::ExternalName)
 }
 
 /// Removes the addresses if the new type has none. Addresses that the update sets explicitly are kept,
@@ -98,23 +92,4 @@ fn keep_node_ports(new: &mut Object, old: &Object) {
 
 fn node_ports(service: &Object) -> HashSet<i64> {
     spec::PORTS.get(service).filter_map(|port| service_port::NODE_PORT.find(port)).collect()
-}
-
-/// The ClusterIP is immutable while the Service has one, and so is the class of a load balancer.
-pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    let new_ip = FieldRef::in_object(new, spec::CLUSTER_IP);
-    let old_ip = FieldRef::in_object(old, spec::CLUSTER_IP);
-    if !is_external_name(new) && !is_external_name(old) && !old_ip.is_empty() && new_ip.value != old_ip.value
-    {
-        let reported = xebec_json::json!([new_ip.text()]);
-        errors.push(
-            <FieldRef>::new(format!("{}[0]", spec::CLUSTER_IPS).into(), Some(&reported))
-                .invalid("may not change once set"),
-        );
-    }
-    if [new, old].into_iter().all(|service| spec::TYPE.is(service, ServiceType::LoadBalancer)) {
-        errors.extend(validate_unchanged(new, old, &[spec::LOAD_BALANCER_CLASS]));
-    }
-    errors
 }

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use xebec_json::json;
 
-use super::{admitted, object, pretty, row, update_errors};
+use super::{admitted, object, pretty, row};
 
 #[test]
 fn pod_defaults_match_kubernetes() {
@@ -231,12 +231,6 @@ fn a_service_keeps_its_address_and_node_ports_over_an_update() {
     expect![[r#""10.43.0.9" ["10.43.0.9"] [{"name":"x","nodePort":30080,"port":80,"protocol":"TCP","targetPort":80},{"name":"y","port":443,"protocol":"TCP","targetPort":443}]"#]].assert_eq(&carried("NodePort"));
     expect![[r#""10.43.0.9" ["10.43.0.9"] [{"name":"x","port":80,"protocol":"TCP","targetPort":80},{"name":"y","port":443,"protocol":"TCP","targetPort":443}]"#]].assert_eq(&carried("ClusterIP"));
     expect![[r#"null null [{"name":"x","port":80,"protocol":"TCP","targetPort":80},{"name":"y","port":443,"protocol":"TCP","targetPort":443}]"#]].assert_eq(&carried("ExternalName"));
-    let mut other = service("NodePort", true);
-    other["spec"]["clusterIP"] = json!("10.43.0.10");
-    expect![[r#"
-        spec.clusterIPs[0]: Invalid value: ["10.43.0.10"]: may not change once set
-    "#]]
-    .assert_eq(&update_errors(&other, &service("NodePort", true)));
 }
 
 #[test]

@@ -2,9 +2,9 @@
 
 use xebec_apimachinery::error::ApiError;
 use xebec_apimachinery::object::Object;
-use xebec_kinds::admission::limit_range;
-use xebec_kinds::object_part::ObjectPart;
 use xebec_model::object::metadata;
+use xebec_validation::admission::limit_range;
+use xebec_validation::object_part::ObjectPart;
 
 use crate::pipeline::{AdmissionContext, forbidden};
 use crate::store::lookup;

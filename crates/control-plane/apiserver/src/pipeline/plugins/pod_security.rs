@@ -6,7 +6,7 @@
 
 use xebec_apimachinery::error::ApiError;
 use xebec_apimachinery::object::Object;
-use xebec_kinds::admission::pod_security::{PodSpec, violation};
+use xebec_validation::admission::pod_security::{PodSpec, violation};
 
 use crate::pipeline::{AdmissionContext, forbidden};
 use crate::store::lookup;

@@ -3,9 +3,9 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_kinds::admission::pod_level_resources::set_defaults;
-use xebec_kinds::object_part::ObjectPart;
 use xebec_model::pod;
 use xebec_model::resources::qos_class;
+use xebec_validation::object_part::ObjectPart;
 
 use crate::pipeline::AdmissionContext;
 

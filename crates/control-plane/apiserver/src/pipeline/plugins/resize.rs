@@ -2,9 +2,9 @@
 
 use xebec_apimachinery::error::{ApiError, FieldError};
 use xebec_apimachinery::object::Object;
-use xebec_kinds::admission::pod_resize;
-use xebec_kinds::object_part::ObjectPart;
 use xebec_model::pod::node_name;
+use xebec_validation::admission::pod_resize;
+use xebec_validation::object_part::ObjectPart;
 
 use crate::pipeline::{AdmissionContext, forbidden};
 use crate::store::lookup;

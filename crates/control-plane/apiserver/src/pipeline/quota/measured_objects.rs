@@ -4,7 +4,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use lru::LruCache;
-use xebec_kinds::admission::quota::{CountedObjects, ObjectUsage, QuotaMeter};
+use xebec_admission::quota::{CountedObjects, ObjectUsage, QuotaMeter};
 use xebec_kinds::resource::Resource;
 use xebec_state::{ObjectEntry, State};
 

@@ -1,9 +1,9 @@
 //! The verbs and subresources that discovery lists for each resource. Only what this
 //! server implements is listed.
 
-use xebec_kinds::object_part::ObjectPart;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
+use xebec_validation::object_part::ObjectPart;
 
 const STORED: &[&str] = &["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
 const STORED_WITHOUT_DELETECOLLECTION: &[&str] =

@@ -69,7 +69,7 @@ fn created_objects_are_valid() {
     for object in cluster.objects.values() {
         let row = xebec_kinds::resource_table::by_kind(object.api_version(), object.kind())
             .expect("the kind is known");
-        assert_eq!(row.strategy.validate(object), [], "{}", object.name());
+        assert_eq!(xebec_validation::validation_of(row).validate(object), [], "{}", object.name());
         assert_eq!(row.unknown_fields(object), Ok(Vec::new()), "{}", object.name());
     }
 }

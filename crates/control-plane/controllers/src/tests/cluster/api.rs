@@ -4,6 +4,7 @@ use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time::rfc3339;
 use xebec_json::{Value, json};
 use xebec_model::pod;
+use xebec_validation::{preparation, validation_of};
 
 use super::{ObjectId, TestCluster, generate_name_or_name};
 use crate::plan::{Action, EventRecord, EventType, Plan};
@@ -111,7 +112,7 @@ impl TestCluster {
         assert!(!self.objects.contains_key(&key), "{key:?} already exists");
         let mut object = object.clone();
         let row = self.row(&object);
-        row.strategy.prepare_create(&mut object);
+        preparation::prepare_create(&row, &mut object);
         row.normalize(&mut object);
         self.revision += 1;
         object.set(&["metadata", "uid"], format!("uid-{}", self.revision));
@@ -129,7 +130,7 @@ impl TestCluster {
         let old = &self.objects[&key];
         let mut new = object.clone();
         let row = self.row(object);
-        row.strategy.prepare_update(&mut new, old);
+        preparation::prepare_update(&row, &mut new, old);
         row.strategy.record_change_time(&mut new, old, self.now);
         row.strategy.default_fields(&mut new);
         let _ = new.remove(&["status"]);
@@ -152,7 +153,7 @@ impl TestCluster {
         let path: &[&str] = if subresource == "finalize" { &["spec", "finalizers"] } else { &["status"] };
         new.set(path, object.get(path).cloned().unwrap_or_default());
         if new.kind() == "Job" {
-            assert_eq!(self.row(object).strategy.validate_status(&new, &self.objects[&key]), []);
+            assert_eq!(validation_of(&self.row(object)).validate_status(&new, &self.objects[&key]), []);
         }
         self.store(key, new);
     }

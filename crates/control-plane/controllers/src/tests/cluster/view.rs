@@ -5,13 +5,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::selector::LabelSelector;
 use xebec_kinds::custom::{CustomKind, DEFINITIONS};
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
+use xebec_kinds::resource_table;
+use xebec_model::custom_resource_definition;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{endpoint_slice, pod};
+use xebec_validation::validation_of;
 
 use super::{ObjectId, TestCluster};
 use crate::controller::ObjectKey;
@@ -76,6 +80,10 @@ impl ClusterView for TestCluster {
 
     fn count_in_namespace(&self, resource: &str, namespace: &str) -> usize {
         self.objects.keys().filter(|key| key.0 == resource && key.1 == namespace).count()
+    }
+
+    fn validate_definition(&self, definition: &Object) -> Vec<FieldError> {
+        validation_of(resource_table::stored_kind(custom_resource_definition::KIND)).validate(definition)
     }
 
     fn kinds(&self) -> Arc<KindRegistry> {

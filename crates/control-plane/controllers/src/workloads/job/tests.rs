@@ -175,7 +175,7 @@ fn indexed_pods_know_their_index_and_go_with_it() {
     assert_eq!(pod["spec"]["containers"][0]["env"][0]["name"], "JOB_COMPLETION_INDEX");
     let pod = crate::ensure::object(pod);
     let row = xebec_kinds::resource_table::by_kind("v1", "Pod").expect("a built-in kind");
-    assert_eq!(row.strategy.validate(&pod), []);
+    assert_eq!(xebec_validation::validation_of(row).validate(&pod), []);
     run.set("completions", 2);
     run.exit(&[0, 0]);
     run.assert_finished("Complete", "CompletionsReached", [0, 2, 0]);
