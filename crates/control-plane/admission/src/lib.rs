@@ -3,6 +3,9 @@
 //! Stored objects are compiled once into a [`Webhook`], [`Policy`] or [`PolicyBinding`]. The crate matches requests
 //! against them, evaluates policies, and reads the AdmissionReviews of webhooks.
 //!
+//! [`quota`] and [`disruption`] have the arithmetic of ResourceQuotas and PodDisruptionBudgets, which the API server and
+//! the controllers share.
+//!
 //! This crate is pure. The API server calls webhooks, reads parameters and applies patches.
 //!
 //! # Invariants
@@ -12,10 +15,12 @@
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
+pub mod disruption;
 mod expression;
 mod expression_check;
 mod matcher;
 mod policy;
+pub mod quota;
 mod reinvocation;
 mod request;
 mod review;
