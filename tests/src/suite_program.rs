@@ -3,12 +3,11 @@
 //! | command | what it does |
 //! |---|---|
 //! | `e2e SUITE [OPTIONS] [FILTER]` | runs one suite in this process |
-//! | `e2e --suites` | prints the names of the suites that CI runs, one a line |
-//! | `e2e [OPTIONS] [FILTER]` | runs those suites in turn, and fails at the end if one has failed |
+//! | `e2e [OPTIONS] [FILTER]` | runs the suites of CI in turn, and fails at the end if one has failed |
 //!
 //! `cargo test --workspace FILTER` gives its filter to every test program, so a filter that matches nothing here only
 //! earns a note. It is an error if it looks like a misspelled suite.
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "this is the output of the test program")]
+#![allow(clippy::print_stderr, reason = "this is the output of the test program")]
 
 use std::env;
 use std::process::{Command, ExitCode, Stdio};
@@ -28,10 +27,6 @@ pub fn run(by_default: &[NamedSuite], on_request: &[NamedSuite]) -> ExitCode {
         return run_suite();
     }
     let mut selected = list_names(by_default);
-    if words == ["--suites"] {
-        println!("{}", selected.join("\n"));
-        return ExitCode::SUCCESS;
-    }
     let known = list_names(&suites);
     if let [first, second, ..] = words.as_slice()
         && !first.starts_with('-')

@@ -1,5 +1,5 @@
 //! `cargo xtask check`: the quick check before a commit. It runs the lints, and the tests of the packages that have
-//! changed. The packages that depend on those are only compiled.
+//! changed. The packages that depend on those are only linted.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,7 +9,7 @@ use clap::Args;
 
 use crate::commands::{WorkspaceDirs, read_output};
 use crate::side_by_side::default_suite_count;
-use crate::suites::{TestSuite, run_suites};
+use crate::suites::{SuiteSource, TestSuite, run_suites};
 use crate::verify;
 
 /// Files and folders outside all packages, each with the suite that uses it.
@@ -17,8 +17,9 @@ const OUTSIDE_FILES: &[(&str, &str)] = &[
     ("README.md", "tests/readme"),
     ("cluster-configs", "tests/readme"),
     ("examples", "tests/readme"),
-    ("proto", "rpc"),
-    ("proto", "tests/grpcurl"),
+    ("proto/xebec/raft", "raft"),
+    ("proto/xebec/v1", "rpc"),
+    ("proto/xebec/v1", "tests/grpcurl"),
     ("scripts", "tests/readme"),
 ];
 /// A change to one of these concerns every suite, and all of them take too long for this check.
@@ -36,8 +37,10 @@ pub(crate) fn run(args: &CheckArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
     let changed = list_changed_files(&dirs.root, &args.since)?;
     verify::run_lints()?.finish()?;
-    let mut suites = TestSuite::build(&[])?;
-    suites.retain(|suite| changed.iter().any(|file| is_tested_by(&dirs.root, file, suite)));
+    let mut suites = SuiteSource::list()?;
+    suites.retain(|suite| {
+        suite.runs_in_ci() && changed.iter().any(|file| is_tested_by(&dirs.root, file, suite))
+    });
     for name in BUILD_FILES {
         if changed.iter().any(|file| file.starts_with(dirs.root.join(name))) {
             println!("check: {name} has changed, which concerns every suite: also run scripts/test.sh");
@@ -47,7 +50,7 @@ pub(crate) fn run(args: &CheckArgs) -> Result<()> {
         println!("check: no test ran, because no package has changed since {}", args.since);
         return Ok(());
     }
-    run_suites(&dirs, suites, default_suite_count())
+    run_suites(&dirs, TestSuite::build(suites)?, default_suite_count())
 }
 
 fn list_changed_files(root: &Path, since: &str) -> Result<Vec<PathBuf>> {
@@ -57,17 +60,9 @@ fn list_changed_files(root: &Path, since: &str) -> Result<Vec<PathBuf>> {
     Ok((tracked + &new).split_terminator('\0').map(|file| root.join(file)).collect())
 }
 
-/// A file of an integration test concerns only that test. Any other file concerns all suites of its package.
-fn is_tested_by(root: &Path, file: &Path, suite: &TestSuite) -> bool {
-    if OUTSIDE_FILES.iter().any(|(path, name)| suite.name == *name && file.starts_with(root.join(path))) {
-        return true;
-    }
-    match file.strip_prefix(suite.package_dir.join("tests")) {
-        Ok(rest) => {
-            suite.integration_test.as_ref().is_some_and(|name| rest.with_extension("").starts_with(name))
-        }
-        Err(_) => file.starts_with(&suite.package_dir),
-    }
+fn is_tested_by(root: &Path, file: &Path, suite: &SuiteSource) -> bool {
+    suite.is_concerned_by(file)
+        || OUTSIDE_FILES.iter().any(|(path, name)| suite.name == *name && file.starts_with(root.join(path)))
 }
 
 #[cfg(test)]
@@ -76,20 +71,21 @@ mod tests {
 
     #[test]
     fn a_file_selects_the_suites_of_its_package_or_its_own() {
-        let suites = [None, Some("disk"), Some("disk_full")].map(|name| TestSuite {
-            name: name.unwrap_or("rpc").to_owned(),
-            package_dir: "/rpc".into(),
-            integration_test: name.map(str::to_owned),
-            executable: "program".into(),
-        });
+        let root = WorkspaceDirs::locate().expect("a workspace").root;
+        let names = ["raft", "raft/durability", "rpc", "tests", "tests/grpcurl", "tests/services"];
+        let suites = SuiteSource::find_named(&names).expect("they exist");
         let select = |file: &str| -> Vec<&str> {
-            let selected = suites.iter().filter(|suite| is_tested_by(Path::new("/"), Path::new(file), suite));
+            let selected = suites.iter().filter(|suite| is_tested_by(&root, &root.join(file), suite));
             selected.map(|suite| suite.name.as_str()).collect()
         };
-        assert_eq!(select("/rpc/src/tests/a.rs"), ["rpc", "disk", "disk_full"]);
-        assert_eq!(select("/rpc/tests/disk/main.rs"), ["disk"]);
-        assert_eq!(select("/rpc/tests/disk_full.rs"), ["disk_full"]);
-        assert_eq!(select("/proto/xebec/v1/cluster.proto"), ["rpc"]);
-        assert_eq!(select("/rpc-client/src/lib.rs"), [""; 0]);
+        assert_eq!(select("crates/store/raft/src/tests/a.rs"), ["raft", "raft/durability"]);
+        assert_eq!(select("crates/store/raft/tests/durability/main.rs"), ["raft/durability"]);
+        assert_eq!(select("crates/store/raft/tests/durability_of_more.rs"), [""; 0]);
+        assert_eq!(select("crates/store/raft-client/src/lib.rs"), [""; 0]);
+        assert_eq!(select("tests/tests/e2e/grpcurl.txt"), ["tests/grpcurl"]);
+        assert_eq!(select("tests/tests/e2e/services/policies.rs"), ["tests/services"]);
+        assert_eq!(select("tests/tests/e2e/main.rs"), ["tests/grpcurl", "tests/services"]);
+        assert_eq!(select("tests/src/demo.rs"), ["tests", "tests/grpcurl", "tests/services"]);
+        assert_eq!(select("proto/xebec/v1/cluster.proto"), ["rpc", "tests/grpcurl"]);
     }
 }

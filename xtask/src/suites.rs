@@ -1,9 +1,11 @@
 //! `cargo xtask test`: runs the test programs side by side, each in a sandbox, and prints the wall and CPU time of
 //! each. A failure stops no other suite, so one run shows every failing test.
 
+mod suite_list;
 mod test_suite;
 mod wall_times;
 
+use std::cmp::Reverse;
 use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
 use std::{env, thread};
@@ -11,7 +13,9 @@ use std::{env, thread};
 use anyhow::{Result, ensure};
 use clap::Args;
 
-pub(crate) use self::test_suite::{SuiteOutcome, TestSuite};
+use self::suite_list::SuiteKind;
+pub(crate) use self::suite_list::SuiteSource;
+pub(crate) use self::test_suite::{ALL_FEATURES_PACKAGE, SuiteOutcome, TestSuite};
 use self::wall_times::WallTimes;
 use crate::commands::{WorkspaceDirs, cargo_command};
 use crate::side_by_side::{default_suite_count, run_side_by_side};
@@ -31,20 +35,15 @@ pub(crate) struct TestArgs {
 
 pub(crate) fn run(args: &TestArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
-    let mut suites = TestSuite::build(&[])?;
-    if args.suites.is_empty() {
-        return thread::scope(|scope| {
-            let doctests = scope.spawn(|| run_doctests(&dirs));
-            run_suites(&dirs, suites, args.jobs).and(doctests.join().expect("the thread does not panic"))
-        });
+    if !args.suites.is_empty() {
+        return run_suites(&dirs, TestSuite::build(SuiteSource::find_named(&args.suites)?)?, args.jobs);
     }
-    let mut known: Vec<&str> = suites.iter().map(|suite| suite.name.as_str()).collect();
-    known.sort_unstable();
-    for name in &args.suites {
-        ensure!(known.contains(&name.as_str()), "there is no suite {name:?}: use one of {}", known.join(" "));
-    }
-    suites.retain(|suite| args.suites.contains(&suite.name));
-    run_suites(&dirs, suites, args.jobs)
+    let suites =
+        TestSuite::build(SuiteSource::list()?.into_iter().filter(SuiteSource::runs_in_ci).collect())?;
+    thread::scope(|scope| {
+        let doctests = scope.spawn(|| run_doctests(&dirs));
+        run_suites(&dirs, suites, args.jobs).and(doctests.join().expect("the thread does not panic"))
+    })
 }
 
 /// Prints a line when a suite ends, and at last the output of those that have failed.
@@ -52,24 +51,30 @@ pub(crate) fn run(args: &TestArgs) -> Result<()> {
 /// # Errors
 /// Names the suites that failed.
 pub(crate) fn run_suites(dirs: &WorkspaceDirs, mut suites: Vec<TestSuite>, jobs: NonZeroUsize) -> Result<()> {
+    let starts_xebec = suites.iter().any(|suite| matches!(suite.source.kind, SuiteKind::EndToEnd(_)));
     let xebec = match env::var_os("XEBEC_TEST_BINARY") {
-        Some(named) => std::path::absolute(named)?,
-        None => test_suite::build_programs()?,
+        Some(named) => Some(std::path::absolute(named)?),
+        None if starts_xebec => Some(test_suite::build_programs()?),
+        None => None,
     };
     let logs = dirs.target.join(LOG_FOLDER);
     let times_file = dirs.target.join("test-times.json");
     let mut times = WallTimes::read(&times_file);
-    times.sort_longest_first(&mut suites);
+    suites.sort_by_cached_key(|suite| Reverse(times.expected_seconds(&suite.source)));
     let (alone, together): (Vec<_>, Vec<_>) = suites.into_iter().partition(TestSuite::needs_whole_machine);
 
     println!("running {jobs} suites at a time; logs are in {}", logs.display());
     let start = Instant::now();
     let run_suite = |suite: &TestSuite| -> Result<SuiteOutcome> {
-        let log = logs.join(&suite.name).with_extension("log");
-        let outcome = SuiteOutcome::from_run(&mut suite.command(dirs, &xebec), &log)?;
+        let log = logs.join(&suite.source.name).with_extension("log");
+        let mut command = match &xebec {
+            Some(xebec) => suite.command(dirs, xebec),
+            None => suite.command_without_binary(dirs),
+        };
+        let outcome = SuiteOutcome::from_run(&mut command, &log)?;
         println!(
             "{}  {}",
-            format_times(&suite.name, outcome.wall_time, outcome.cpu_time),
+            format_times(&suite.source.name, outcome.wall_time, outcome.cpu_time),
             summarize(&outcome)
         );
         Ok(outcome)
@@ -83,15 +88,15 @@ pub(crate) fn run_suites(dirs: &WorkspaceDirs, mut suites: Vec<TestSuite>, jobs:
         let outcome = outcome?;
         cpu_time += outcome.cpu_time;
         if outcome.has_passed {
-            times.record(&suite.name, outcome.wall_time);
+            times.record(&suite.source.name, outcome.wall_time);
         } else {
-            println!("\n==== {} ====", suite.name);
+            println!("\n==== {} ====", suite.source.name);
             outcome
                 .output
                 .lines()
                 .filter(|line| !line.ends_with("... ok"))
                 .for_each(|line| println!("{line}"));
-            failed.push(suite.name.as_str());
+            failed.push(suite.source.name.as_str());
         }
     }
     println!("{}", format_times("all suites", start.elapsed(), cpu_time));

@@ -1,6 +1,7 @@
 //! `cargo xtask verify`: all static checks. It changes no file, and it continues after a failed
 //! check, so that one run shows every problem.
 
+mod all_features;
 mod folder_scheme;
 mod idioms;
 mod json_keys;
@@ -32,12 +33,8 @@ const CHECKS: &[(&str, Check)] = &[
     ("cycles between the agent's modules", module_cycles::check),
     ("licenses", licenses::check),
     ("links", links::check),
-    ("clippy", |_| {
-        cargo(&["check", "--workspace", "--all-targets", "--locked"], LINT_VARIABLES)?;
-        // Those have `test = false`, and cargo ignores their names beside `--all-targets`.
-        let of_release_check = ["--test=compatibility", "--test=user_data"];
-        cargo(&[&["check", "--workspace", "--locked"], &of_release_check[..]].concat(), LINT_VARIABLES)
-    }),
+    ("features of tests", all_features::check),
+    ("clippy", |_| cargo(&["check", "--workspace", "--all-targets", "--locked"], LINT_VARIABLES)),
 ];
 
 /// The first two are what `cargo clippy` sets for `cargo check`. With them, `cargo doc` does not check each crate again.

@@ -1,5 +1,6 @@
-//! Builds the workspace's test programs, and runs one as `cargo test` would.
+//! Builds test programs, and runs a suite as `cargo test` would.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -9,21 +10,20 @@ use anyhow::{Context as _, Result};
 use cargo_metadata::{Artifact, Message};
 use wait4::Wait4 as _;
 
+use super::suite_list::{SuiteKind, SuiteSource};
 use crate::commands::{WorkspaceDirs, cargo_command, is_root, read_output};
 
+/// The package that has no code, and asks for each feature that any other one asks for.
+pub(crate) const ALL_FEATURES_PACKAGE: &str = "xebec-all-features";
 /// This suite runs the demo as its user does, and checks the whole machine for leaks.
 const MACHINE_WIDE_SUITE: &str = "tests/readme";
 /// Makes a test fail that cannot run on this machine.
 const NO_SKIPS_VARIABLE: &str = "XEBEC_TEST_NO_SKIPS";
 
-/// One test program.
+/// A suite whose program is built.
 pub(crate) struct TestSuite {
-    /// Its package's folder and, unless these are the library's unit tests, its target: `raft` or `raft/durability`.
-    pub(crate) name: String,
-    pub(crate) package_dir: PathBuf,
-    /// For a program in the package's folder `tests`, its name there.
-    pub(crate) integration_test: Option<String>,
-    pub(crate) executable: PathBuf,
+    pub(super) source: SuiteSource,
+    executable: PathBuf,
 }
 
 /// How a run of a suite has ended.
@@ -36,40 +36,43 @@ pub(crate) struct SuiteOutcome {
 }
 
 impl TestSuite {
-    /// Builds the suites that these flags of `cargo test` select. Cargo always gets the whole workspace, because a
-    /// part of it would have the dependencies compiled again with fewer features.
-    pub(crate) fn build(targets: &[&str]) -> Result<Vec<Self>> {
-        let artifacts =
-            build(cargo_command().args(["test", "--workspace", "--locked", "--no-run"]).args(targets))?;
-        Ok(artifacts
-            .into_iter()
-            .filter(|artifact| artifact.profile.test)
-            .filter_map(Self::from_artifact)
-            .collect())
+    /// Builds the programs of these suites, and nothing that they do not need.
+    pub(crate) fn build(sources: Vec<SuiteSource>) -> Result<Vec<Self>> {
+        let packages = sources.iter().map(|source| format!("--package={}", source.package));
+        let targets = sources.iter().map(|source| source.kind.cargo_flag());
+        let artifacts = build(test_build_command().args(BTreeSet::from_iter(packages.chain(targets))))?;
+        sources.into_iter().map(|source| Self::from_artifacts(source, &artifacts)).collect()
     }
 
-    pub(crate) fn build_integration_test(name: &str) -> Result<Self> {
-        Self::build(&["--test", name])?.pop().with_context(|| format!("cargo has built no test {name}"))
+    pub(crate) fn build_named(name: &str) -> Result<Self> {
+        Ok(Self::build(SuiteSource::find_named(&[name])?)?.pop().expect("each source gives a suite"))
     }
 
-    fn from_artifact(artifact: Artifact) -> Option<Self> {
-        let target = artifact.target;
-        let package_dir = artifact.manifest_path.parent()?;
-        let folder = package_dir.file_name()?;
-        Some(Self {
-            name: if target.is_lib() { folder.to_owned() } else { format!("{folder}/{}", target.name) },
-            package_dir: package_dir.into(),
-            integration_test: target.is_test().then_some(target.name),
-            executable: artifact.executable?.into(),
-        })
+    fn from_artifacts(source: SuiteSource, artifacts: &[Artifact]) -> Result<Self> {
+        let is_its_program = |artifact: &&Artifact| {
+            artifact.profile.test
+                && artifact.manifest_path == source.package_dir.join("Cargo.toml")
+                && SuiteKind::from_target(&artifact.target).cargo_flag() == source.kind.cargo_flag()
+        };
+        let executable = artifacts.iter().find(is_its_program).and_then(|it| it.executable.clone());
+        let executable =
+            executable.with_context(|| format!("cargo has built no program for {}", source.name))?;
+        Ok(Self { source, executable: executable.into() })
     }
 
     pub(super) fn needs_whole_machine(&self) -> bool {
-        self.name == MACHINE_WIDE_SUITE
+        self.source.name == MACHINE_WIDE_SUITE
     }
 
     /// Returns the command that runs the suite against the binary `xebec`.
     pub(crate) fn command(&self, dirs: &WorkspaceDirs, xebec: &Path) -> Command {
+        let mut command = self.command_without_binary(dirs);
+        command.env("XEBEC_TEST_BINARY", xebec);
+        command
+    }
+
+    /// Returns the command for a suite that does not start `xebec`.
+    pub(super) fn command_without_binary(&self, dirs: &WorkspaceDirs) -> Command {
         let mut command = if is_root() && !self.needs_whole_machine() {
             dirs.sandboxed_command(&self.executable)
         } else {
@@ -79,8 +82,10 @@ impl TestSuite {
             // Root can install whatever a test needs, as `scripts/test.sh` does.
             command.env(NO_SKIPS_VARIABLE, "1");
         }
-        command.current_dir(&self.package_dir);
-        command.env("CARGO_MANIFEST_DIR", &self.package_dir).env("XEBEC_TEST_BINARY", xebec);
+        if let SuiteKind::EndToEnd(name) = &self.source.kind {
+            command.arg(name);
+        }
+        command.current_dir(&self.source.package_dir).env("CARGO_MANIFEST_DIR", &self.source.package_dir);
         command
     }
 
@@ -115,6 +120,14 @@ pub(super) fn build_programs() -> Result<PathBuf> {
     let mut programs = artifacts.into_iter().filter_map(|artifact| artifact.executable);
     let xebec = programs.find(|program| program.ends_with("xebec")).context("cargo has built no xebec")?;
     Ok(xebec.into())
+}
+
+/// With [`ALL_FEATURES_PACKAGE`], any selection of packages gets the features of the whole workspace. Without it, each
+/// selection would have its dependencies compiled again.
+fn test_build_command() -> Command {
+    let mut cargo = cargo_command();
+    cargo.args(["test", "--locked", "--no-run", "--package", ALL_FEATURES_PACKAGE]);
+    cargo
 }
 
 fn build(cargo: &mut Command) -> Result<Vec<Artifact>> {

@@ -1,6 +1,5 @@
 //! Remembers how long each suite took. The longest ones begin first, so that none runs alone at the end.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -8,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use super::TestSuite;
+use super::suite_list::{SuiteKind, SuiteSource};
 
 /// The guesses for a suite that has never passed here.
 const INTEGRATION_TEST_SECONDS: u64 = 100;
@@ -33,13 +32,12 @@ impl WallTimes {
         self.0.insert(name.to_owned(), wall_time.as_secs());
     }
 
-    pub(super) fn sort_longest_first(&self, suites: &mut [TestSuite]) {
-        suites.sort_by_cached_key(|suite| {
-            let guess =
-                if suite.integration_test.is_some() { INTEGRATION_TEST_SECONDS } else { UNIT_TEST_SECONDS };
-            let seconds = self.0.get(&suite.name).copied().unwrap_or(guess);
-            (Reverse(seconds), suite.name.clone())
-        });
+    pub(super) fn expected_seconds(&self, suite: &SuiteSource) -> u64 {
+        let guess = match suite.kind {
+            SuiteKind::Library | SuiteKind::Binary(_) => UNIT_TEST_SECONDS,
+            SuiteKind::Integration(_) | SuiteKind::EndToEnd(_) => INTEGRATION_TEST_SECONDS,
+        };
+        self.0.get(&suite.name).copied().unwrap_or(guess)
     }
 }
 
@@ -49,19 +47,18 @@ mod tests {
 
     #[test]
     fn recorded_times_count_before_guesses() {
-        let mut suites = ["api", "raft", "tests/dns", "tests/pods"].map(|name| TestSuite {
-            name: name.to_owned(),
-            package_dir: "package".into(),
-            integration_test: name.strip_prefix("tests/").map(str::to_owned),
-            executable: "program".into(),
-        });
+        let suites =
+            SuiteSource::find_named(&["json", "raft", "tests/dns", "tests/pods"]).expect("they exist");
         let file = tempfile::NamedTempFile::new().expect("a file");
         let mut times = WallTimes::read(file.path());
         times.record("raft", Duration::from_secs(200));
         times.record("tests/dns", Duration::from_secs(5));
         times.write(file.path()).expect("written");
 
-        WallTimes::read(file.path()).sort_longest_first(&mut suites);
-        assert_eq!(suites.map(|suite| suite.name), ["raft", "tests/pods", "api", "tests/dns"]);
+        let times = WallTimes::read(file.path());
+        assert_eq!(
+            Vec::from_iter(suites.iter().map(|suite| times.expected_seconds(suite))),
+            [10, 200, 5, 100]
+        );
     }
 }

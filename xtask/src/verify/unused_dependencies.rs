@@ -6,13 +6,21 @@ use anyhow::{Context, Result};
 use cargo_metadata::Metadata;
 
 use super::{fail_if_any, source_files};
+use crate::suites::ALL_FEATURES_PACKAGE;
 
 /// Dependencies that only generated code uses, as (package, dependency).
 const USED_BY_GENERATED_CODE: &[(&str, &str)] = &[
     ("xebec-agent", "prost"),
     ("xebec-agent", "tonic-prost"),
+    ("xebec-node-rpc", "prost"),
+    ("xebec-node-rpc", "prost-types"),
+    ("xebec-node-rpc", "tonic-prost"),
+    ("xebec-node-rpc", "xebec-rpc"),
+    ("xebec-node-rpc", "xebec-transport"),
+    ("xebec-raft", "tonic-prost"),
     ("xebec-rpc", "prost"),
     ("xebec-rpc", "tonic-prost"),
+    ("xebec-rpc", "xebec-transport"),
 ];
 
 /// Checks the manifests of the workspace and of its packages.
@@ -20,7 +28,8 @@ const USED_BY_GENERATED_CODE: &[(&str, &str)] = &[
 /// # Errors
 /// Lists each unused dependency.
 pub(super) fn check(metadata: &Metadata) -> Result<()> {
-    let packages = metadata.workspace_packages();
+    let mut packages = metadata.workspace_packages();
+    packages.retain(|package| package.name != ALL_FEATURES_PACKAGE);
     let mut violations = Vec::new();
     for package in &packages {
         let files = source_files::read(metadata, package)?;

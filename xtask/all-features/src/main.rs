@@ -1,0 +1,3 @@
+//! A package without code. Its manifest says what it is for.
+
+fn main() {}
