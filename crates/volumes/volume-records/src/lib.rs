@@ -20,3 +20,6 @@ pub mod replication;
 pub mod volume_backup;
 pub mod volume_move;
 pub mod volume_restore;
+
+#[cfg(test)]
+mod tests;
