@@ -16,3 +16,6 @@ pub(crate) mod upkeep_record;
 
 /// The resource of their records in the store.
 pub(crate) const RECORDS: &str = "xebec/backups";
+
+#[cfg(test)]
+mod tests;

@@ -1,5 +1,7 @@
 //! Jobs on a repository in a folder, with the worker on a thread. restic and rsync judge the results.
 
+mod released_repository;
+
 use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
