@@ -63,7 +63,11 @@ pub(crate) struct ReplicatedDevices(watch::Sender<DeviceTable>);
 impl ReplicatedDevices {
     /// Finds the devices whose folders are below `root`. One whose file cannot be read is attached anew.
     pub(crate) fn load(root: &Path) -> Self {
-        let files = fs::read_dir(STATE_FOLDER).into_iter().flatten().flatten();
+        Self::load_from(Path::new(STATE_FOLDER), root)
+    }
+
+    fn load_from(state_folder: &Path, root: &Path) -> Self {
+        let files = fs::read_dir(state_folder).into_iter().flatten().flatten();
         let named = files.filter_map(|file| {
             let device: ReplicatedDevice = serde_json::from_slice(&fs::read(file.path()).ok()?).ok()?;
             let name = device.identity.volume.clone();
@@ -106,3 +110,6 @@ impl ReplicatedDevices {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -162,3 +162,6 @@ pub(crate) async fn remove_devices(data_dir: &DataDir) -> io::Result<()> {
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests;

@@ -20,6 +20,7 @@ mod limits;
 mod master_outage;
 mod node;
 mod probes;
+pub(crate) mod released_node;
 mod resizes;
 mod resources;
 mod sandboxes;

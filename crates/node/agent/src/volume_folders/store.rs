@@ -174,3 +174,6 @@ pub(super) fn is_volume_name(name: &str) -> bool {
 pub(super) fn is_mount_point(path: &Path) -> io::Result<bool> {
     Ok(!path.is_symlink() && host_mounts::is_mount_point(&fs::canonicalize(path)?)?)
 }
+
+#[cfg(test)]
+mod tests;

@@ -223,3 +223,6 @@ impl ExternalVolumes {
         self.records.remove(uid, name)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -124,3 +124,6 @@ pub(super) async fn grow_file_system(device: &Path) -> io::Result<()> {
 fn allocated_bytes(file: &fs::Metadata) -> u64 {
     file.blocks().saturating_mul(512)
 }
+
+#[cfg(test)]
+mod tests;
