@@ -61,7 +61,11 @@ impl CheckPart {
                     "xebec-tests",
                     "xebec-why",
                 ],
-                own_paths: &["tests/released", "xtask/src/release_check/released_data"],
+                own_paths: &[
+                    "scripts/released-backups.sh",
+                    "tests/released",
+                    "xtask/src/release_check/released_data",
+                ],
                 ..whole
             },
             Self::Compatibility => PartSources {

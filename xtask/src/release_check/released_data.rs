@@ -3,8 +3,8 @@
 //! afterwards, on the same folder.
 //!
 //! The release's binary writes the data first, from `tests/released/`. If the shared folder has
-//! `released/COMMIT-data.tar.zst`, with the same layout, that data is opened too. Masters of the previous release
-//! also run together with new ones.
+//! `released/COMMIT-data.tar.zst`, with the same layout, that data is opened too, and the claims of
+//! `released/COMMIT-backups.tar.zst` are restored. Masters of the previous release also run together with new ones.
 
 mod mixed_masters;
 mod samples;
@@ -45,6 +45,7 @@ const PREVIOUS_RELEASE: &EarlierRelease = &RELEASES[RELEASES.len() - 1];
 const DELETED_OBJECT: &str = "gone";
 
 const ARCHIVE_SUFFIX: &str = "-data.tar.zst";
+const BACKUPS_SUFFIX: &str = "-backups.tar.zst";
 
 /// Kinds whose objects a running master replaces by itself.
 const VOLATILE_KINDS: &[&str] = &["Endpoints", "EndpointSlice", "Event", "Lease", "Pod"];
@@ -61,7 +62,8 @@ pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     let archives = dirs.shared().join("released");
     // An archive that nobody opens would pass for a checked one.
     for file in if archives.exists() { list_folder(&archives)? } else { Vec::new() } {
-        let commit = file.file_name().and_then(|name| name.to_str()?.strip_suffix(ARCHIVE_SUFFIX));
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        let commit = name.strip_suffix(ARCHIVE_SUFFIX).or_else(|| name.strip_suffix(BACKUPS_SUFFIX));
         let is_known = commit.is_none_or(|commit| RELEASES.iter().any(|release| release.commit == commit));
         ensure!(is_known, "{} is of an unknown release: add it to {}", file.display(), file!());
     }
@@ -82,6 +84,12 @@ pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
                 let name = format!("{commit} {}", data.strip_prefix(scratch.path())?.display());
                 checklist.run(&name, || compare_binaries(&data, &released_binary, binary, release));
             }
+        }
+        let backups = archives.join(format!("{commit}{BACKUPS_SUFFIX}"));
+        if backups.exists() {
+            let mut restore = dirs.sandboxed_command(&dirs.root.join("scripts/released-backups.sh"));
+            restore.arg(binary).arg(backups);
+            checklist.run(&format!("{commit} backups of volumes"), || run_checked(&mut restore));
         }
     }
     let previous_binary = previous_release(dirs)?;
