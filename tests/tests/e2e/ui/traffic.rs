@@ -1,9 +1,12 @@
 //! What the page shows of the webshop's traffic.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use xebec_tests::curl::curl;
+use xebec_tests::stop_flag::StopOnDrop;
 use xebec_tests::waiting::eventually;
 
 use super::*;
@@ -47,7 +50,18 @@ pub(crate) fn a_rollout_that_answers_500_is_found_and_taken_back(demo: &mut Demo
     browser.click(&format!("{problem}//button[starts-with(., 'Undo')]"));
     browser.click(CONFIRM);
     wait_for_status(demo, "200");
-    browser.expect("//main[@aria-busy='false' and not(contains(., 'status 500'))]");
+    // Only successes in a later period of the counts end a failure, so the requests go on.
+    let is_over = AtomicBool::new(false);
+    let demo = &*demo;
+    thread::scope(|scope| {
+        let _stop = StopOnDrop(&is_over);
+        scope.spawn(|| {
+            while !is_over.load(Ordering::Relaxed) {
+                drop(website_status(demo));
+            }
+        });
+        browser.expect("//main[@aria-busy='false' and not(contains(., 'status 500'))]");
+    });
 }
 
 pub(crate) fn the_map_shows_a_denied_call(demo: &mut Demo) {
