@@ -69,7 +69,8 @@ fn released_records_name_the_volumes_of_each_pod() {
 fn released_marks_tell_lost_data_from_a_new_volume() {
     let node = ReleasedNode::unpack("n1");
     let data_dir = node.data_dir();
-    let (root, uses) = (LocalPathRoot::new(&data_dir), UseMarks::new(&data_dir));
+    let root = LocalPathRoot::new(&data_dir);
+    let uses = UseMarks::new(&data_dir);
     // Git keeps no times, so the file gets the one that it had on the node.
     let started_at: Timestamp = "2027-01-09T20:51:09Z".parse().expect("a time");
     let stamp = File::open(node.locate("/node/local-path-created/.complete-since")).expect("opened");
