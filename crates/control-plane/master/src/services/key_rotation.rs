@@ -3,6 +3,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::excerpt::list_names;
 use xebec_apimachinery::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::is_node_ready;
@@ -15,9 +16,6 @@ use super::cluster::api_error;
 use crate::master::MasterContext;
 use crate::pki::{ClusterKeys, KeyGeneration, KeyRotation, RotationStep, SealingKey, check_clock};
 use crate::tokens;
-
-/// How many nodes or pods a refusal names.
-const NAMED_OBJECTS: usize = 5;
 
 impl MasterContext {
     /// Does nothing while a rotation is in progress.
@@ -112,14 +110,11 @@ async fn refuse_if_any(
             .map(|(namespace, name, _)| format!("{namespace}/{name}").trim_start_matches('/').into())
             .collect()
     });
-    let mut names: Vec<String> = search.await.map_err(internal_error)?;
+    let names: Vec<String> = search.await.map_err(internal_error)?;
     if names.is_empty() {
         return Ok(());
     }
-    if let Some(more @ 1..) = names.len().checked_sub(NAMED_OBJECTS) {
-        names.splice(NAMED_OBJECTS.., [format!("and {more} more")]);
-    }
-    Err(conflict(format!("{why}: {}: {cure}, or use --force", names.join(", "))))
+    Err(conflict(format!("{why}: {}: {cure}, or use --force", list_names(&names))))
 }
 
 fn advice_after_rotation(state: &State) -> Vec<String> {

@@ -4,6 +4,7 @@
 
 use anyhow::{Result, ensure};
 use semver::Version;
+use xebec_apimachinery::excerpt::list_names;
 use xebec_ctl_core::diagnosis::fetch_status;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ClusterStatusResponse, FinishUpgradeRequest, UnfinishedUpgrade};
@@ -11,19 +12,15 @@ use xebec_rpc::v1::{ClusterStatusResponse, FinishUpgradeRequest, UnfinishedUpgra
 use crate::output::Output;
 use crate::session::Session;
 
-/// The major and minor version of the first release whose masters check the hosts.
-const FIRST_CHECKING_RELEASE: (u64, u64) = (0, 5);
-/// The feature level of that release. No earlier master answers with it.
-const FIRST_CHECKED_LEVEL: u32 = 5;
-/// How many hosts a line names.
-const NAMED_HOSTS: usize = 5;
+/// The first release whose masters check the hosts. Its feature level is its minor version.
+const FIRST_CHECKING_RELEASE: Version = Version::new(0, 5, 0);
 
 pub(super) async fn run(session: &Session, out: &mut Output) -> Result<()> {
     let earlier = find_unchecking_masters(&fetch_status(session).await?);
     ensure!(
         earlier.is_empty(),
         "cannot finish the upgrade: these masters run an earlier release: {}: upgrade them",
-        earlier.join(", ")
+        list_names(&earlier)
     );
     let finished = session.client.call_service(true, |channel| async move {
         ClusterClient::new(channel).finish_upgrade(FinishUpgradeRequest {}).await
@@ -31,7 +28,7 @@ pub(super) async fn run(session: &Session, out: &mut Output) -> Result<()> {
     let level = finished.await?.into_inner().feature_level;
     // The status has no version of a master that was silent.
     ensure!(
-        level >= FIRST_CHECKED_LEVEL,
+        u64::from(level) >= FIRST_CHECKING_RELEASE.minor,
         "cannot finish the upgrade: a master of an earlier release has answered: find it with `xctl cluster status`, \
          and upgrade it"
     );
@@ -52,22 +49,20 @@ pub(super) fn find_unfinished(status: &ClusterStatusResponse) -> Option<Unfinish
 pub(super) fn outlook(upgrade: &UnfinishedUpgrade) -> String {
     let masters = upgrade.awaited_masters.iter().map(|name| format!("master {name}"));
     let nodes = upgrade.awaited_nodes.iter().map(|name| format!("node {name}"));
-    let mut hosts = Vec::from_iter(masters.chain(nodes));
+    let hosts = Vec::from_iter(masters.chain(nodes));
     if hosts.is_empty() {
         return format!(
             "it finishes by itself at {}, or with `xctl cluster finish-upgrade`",
             upgrade.finishes_at
         );
     }
-    if let Some(more @ 1..) = hosts.len().checked_sub(NAMED_HOSTS) {
-        hosts.truncate(NAMED_HOSTS);
-        hosts.push(format!("and {more} more"));
-    }
-    format!("it waits for {}", hosts.join(", "))
+    format!("it waits for {}", list_names(&hosts))
 }
 
 fn find_unchecking_masters(status: &ClusterStatusResponse) -> Vec<String> {
-    let is_earlier = |version: Version| (version.major, version.minor) < FIRST_CHECKING_RELEASE;
+    // A pre-release such as `0.5.0-dev` counts as its release.
+    let is_earlier =
+        |version: Version| Version::new(version.major, version.minor, 0) < FIRST_CHECKING_RELEASE;
     let earlier =
         status.masters.iter().filter(|master| Version::parse(&master.version).is_ok_and(is_earlier));
     earlier.map(|master| master.name.clone()).collect()

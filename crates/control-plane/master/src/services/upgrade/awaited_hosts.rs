@@ -3,15 +3,13 @@
 //! The upgrade leads to the latest release that any host runs. So a master that is itself behind refuses to finish it,
 //! and does not take the previous upgrade for the one that is meant.
 
+use xebec_apimachinery::excerpt::list_names;
 use xebec_model::abilities::agent_version;
 use xebec_model::node;
 use xebec_raft::{FeatureLevel, MemberAnswer, MemberStatus};
 use xebec_state::{State, json_scan};
 
 use super::HostReadiness;
-
-/// How many hosts of each kind a refusal names.
-const NAMED_HOSTS: usize = 5;
 
 /// The names of the hosts that keep an upgrade from its end.
 #[derive(Debug, PartialEq, Eq)]
@@ -91,13 +89,6 @@ fn node_levels(state: &State) -> impl Iterator<Item = (&str, FeatureLevel)> {
         let version = agent_version(json_scan::plain_text(&entry.value, path)?)?;
         Some((name.as_str(), level_of(version)))
     })
-}
-
-fn list_names(names: &[String]) -> String {
-    match names.split_at_checked(NAMED_HOSTS) {
-        Some((named, more)) if !more.is_empty() => format!("{}, and {} more", named.join(", "), more.len()),
-        _ => names.join(", "),
-    }
 }
 
 #[cfg(test)]
