@@ -24,7 +24,7 @@ use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::json_record::put_json;
 use crate::pki::{ClusterKeys, PkiFiles, set_cluster_id};
-use crate::services::upgrade::Countdown;
+use crate::services::upgrade::UpgradeCountdown;
 
 /// How long another master may take for a TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -71,7 +71,7 @@ async fn install_archive(
     set_cluster_id(&mut state, &identity.cluster_id, epoch);
     distrust_replicated_volumes(&mut state);
     // The feature level stays that of the backup. If its upgrade is unfinished, the way back is open for a new week.
-    state.apply(&Countdown::cancellation(), 0);
+    state.apply(&UpgradeCountdown::cancellation(), 0);
     state = state.renumbered_after(epoch);
     assert!(state.revision() >= epoch, "a master below its own epoch would refuse its own nodes");
     let dir = &config.data_dir;

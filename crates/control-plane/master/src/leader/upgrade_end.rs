@@ -1,6 +1,6 @@
 //! Finishes an upgrade a week after the last host was upgraded, so that no new format waits for a command.
 //!
-//! The loop reads what the masters and nodes have reported anyway, and writes only when the [`Countdown`] begins or
+//! The loop reads what the masters and nodes have reported anyway, and writes only when the [`UpgradeCountdown`] begins or
 //! ends. Once the upgrade is finished, it never wakes again.
 
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use xebec_state::{Transaction, TransactionReply};
 use crate::master::MasterContext;
 use crate::pki::check_clock;
 use crate::services::cluster::api_error;
-use crate::services::upgrade::{self, AwaitedHosts, Countdown, CountdownStep, HostReadiness};
+use crate::services::upgrade::{self, AwaitedHosts, CountdownStep, HostReadiness, UpgradeCountdown};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -52,13 +52,13 @@ impl UpgradeWatch {
         match self.decide(node, now) {
             CountdownStep::Wait => {}
             CountdownStep::Begin => {
-                let countdown = Countdown::new(now);
+                let countdown = UpgradeCountdown::new(now);
                 if self.write(node, countdown.to_transaction()).await? {
                     tracing::info!(at = %countdown.end(), "all hosts are upgraded; the upgrade will finish by itself");
                 }
             }
             CountdownStep::Cancel => {
-                if self.write(node, Countdown::cancellation()).await? {
+                if self.write(node, UpgradeCountdown::cancellation()).await? {
                     tracing::info!("a host runs an earlier release; the upgrade waits for it");
                 }
             }
@@ -77,7 +77,7 @@ impl UpgradeWatch {
             if hosts == HostReadiness::Upgraded { self.upgraded_since.or(Some(now)) } else { None };
         let upgraded_for =
             self.upgraded_since.map_or(SignedDuration::ZERO, |since| now.duration_since(since));
-        CountdownStep::decide(Countdown::read(&state), hosts, upgraded_for, now)
+        CountdownStep::decide(UpgradeCountdown::read(&state), hosts, upgraded_for, now)
     }
 
     /// Returns whether this master still led.

@@ -1,7 +1,7 @@
 //! The end of an upgrade, which raises the cluster's feature level to that of this release.
 //!
 //! Until then nothing is stored that the previous release cannot open, so any host can go back. The level rises only
-//! while every master and every node runs this release: at an administrator's call, or after the [`Countdown`].
+//! while every master and every node runs this release: at an administrator's call, or after the [`UpgradeCountdown`].
 
 mod awaited_hosts;
 mod countdown;
@@ -18,7 +18,7 @@ use xebec_rpc::v1;
 use xebec_state::State;
 
 pub(crate) use self::awaited_hosts::AwaitedHosts;
-pub(crate) use self::countdown::{Countdown, CountdownStep, HostReadiness};
+pub(crate) use self::countdown::{CountdownStep, HostReadiness, UpgradeCountdown};
 use super::cluster::api_error;
 use crate::master::MasterContext;
 
@@ -51,7 +51,7 @@ pub(super) fn describe(
     let awaited = AwaitedHosts::find(state, answers)?;
     let finishes_at = if awaited.readiness() == HostReadiness::Upgraded {
         // The leader begins a countdown within seconds.
-        rfc3339(Countdown::read(state).unwrap_or(Countdown::new(now)).end())
+        rfc3339(UpgradeCountdown::read(state).unwrap_or(UpgradeCountdown::new(now)).end())
     } else {
         String::new()
     };
@@ -70,9 +70,9 @@ pub(crate) async fn cancel_countdown(master: Arc<MasterContext>) {
 
 async fn try_cancel_countdown(node: &RaftNode) -> Result<(), ProposeError> {
     node.barrier().await?;
-    let is_running = Countdown::read(&node.state()).is_some();
+    let is_running = UpgradeCountdown::read(&node.state()).is_some();
     if is_running {
-        node.propose(&Countdown::cancellation()).await?;
+        node.propose(&UpgradeCountdown::cancellation()).await?;
     }
     Ok(())
 }

@@ -11,7 +11,7 @@ use super::*;
 use crate::json_record::put_json;
 use crate::leader::upgrade_end::UpgradeWatch;
 use crate::services::ClusterService;
-use crate::services::upgrade::Countdown;
+use crate::services::upgrade::UpgradeCountdown;
 
 const OWN: &str = env!("CARGO_PKG_VERSION");
 const EARLIER: &str = "0.3.0";
@@ -20,8 +20,8 @@ fn is_finished(master: &MasterContext) -> bool {
     FeatureLevel::from_state(&master.node.state()) == FeatureLevel::SUPPORTED
 }
 
-fn countdown(master: &MasterContext) -> Option<Countdown> {
-    Countdown::read(&master.node.state())
+fn countdown(master: &MasterContext) -> Option<UpgradeCountdown> {
+    UpgradeCountdown::read(&master.node.state())
 }
 
 async fn write(master: &MasterContext, operation: Operation) {
@@ -46,9 +46,9 @@ async fn start_unfinished() -> TestMaster {
 }
 
 /// A master in the week of an upgrade, with that state on its disk.
-fn start_counting(config: &MasterConfig) -> (IsolatedMaster, Countdown) {
+fn start_counting(config: &MasterConfig) -> (IsolatedMaster, UpgradeCountdown) {
     let master = IsolatedMaster::start(config);
-    let begun = Countdown::new(master.shared.now() - SignedDuration::from_hours(48));
+    let begun = UpgradeCountdown::new(master.shared.now() - SignedDuration::from_hours(48));
     master.runtime.block_on(async {
         master.shared.node.propose(&begun.to_transaction()).await.expect("applied");
         write(&master.shared, FeatureLevel::INITIAL.to_operation()).await;
@@ -77,7 +77,7 @@ async fn command_is_refused_until_the_last_node_is_upgraded() {
     assert_eq!(status().await, Some(waiting));
 
     set_node_version(&master.shared, OWN).await;
-    let begun = Countdown::new("2027-01-01T10:00:00Z".parse().expect("a time"));
+    let begun = UpgradeCountdown::new("2027-01-01T10:00:00Z".parse().expect("a time"));
     master.shared.node.propose(&begun.to_transaction()).await.expect("applied");
     let counting =
         v1::UnfinishedUpgrade { finishes_at: "2027-01-08T10:00:00Z".to_owned(), ..Default::default() };
@@ -111,7 +111,7 @@ async fn leader_finishes_a_week_after_the_last_host_and_writes_nothing_meanwhile
     set_node_version(shared, OWN).await;
     assert_eq!(check(&mut UpgradeWatch::new(term + 1), 200).await, 0, "only the leader begins the week");
     assert_eq!([check(&mut watch, 200).await, check(&mut watch, 300).await], [1, 0]);
-    assert_eq!(countdown(shared), Some(Countdown::new(hour(200))));
+    assert_eq!(countdown(shared), Some(UpgradeCountdown::new(hour(200))));
 
     set_node_version(shared, EARLIER).await;
     assert_eq!([check(&mut watch, 301).await, check(&mut watch, 302).await], [1, 0]);

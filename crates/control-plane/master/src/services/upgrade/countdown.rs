@@ -31,7 +31,7 @@ pub(crate) enum HostReadiness {
 
 /// The stored beginning of the week.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Countdown {
+pub(crate) struct UpgradeCountdown {
     /// The feature level that it leads to. The record of an earlier upgrade does not count.
     level: u32,
     since: Timestamp,
@@ -46,7 +46,7 @@ pub(crate) enum CountdownStep {
     Finish,
 }
 
-impl Countdown {
+impl UpgradeCountdown {
     pub(crate) fn new(since: Timestamp) -> Self {
         Self { level: FeatureLevel::SUPPORTED.0, since }
     }
@@ -73,7 +73,7 @@ impl Countdown {
 impl CountdownStep {
     /// `upgraded_for` is how long this leader has seen [`HostReadiness::Upgraded`] without a break.
     pub(crate) fn decide(
-        countdown: Option<Countdown>,
+        countdown: Option<UpgradeCountdown>,
         hosts: HostReadiness,
         upgraded_for: SignedDuration,
         now: Timestamp,
@@ -125,7 +125,8 @@ mod tests {
             ("the last leader's clock is a little ahead", Some(-1), Upgraded, 600, Wait),
             ("the last leader's clock was wrong", Some(-900), Upgraded, 600, Begin),
         ] {
-            let countdown = age_hours.map(|hours| Countdown::new(NOW - SignedDuration::from_hours(hours)));
+            let countdown =
+                age_hours.map(|hours| UpgradeCountdown::new(NOW - SignedDuration::from_hours(hours)));
             let upgraded_for = SignedDuration::from_secs(upgraded_seconds);
             assert_eq!(CountdownStep::decide(countdown, hosts, upgraded_for, NOW), expected, "{case}");
         }
@@ -136,11 +137,11 @@ mod tests {
         let mut state = State::default();
         let mut read_after = |transaction: Transaction| {
             state.apply(&transaction, 0);
-            Countdown::read(&state)
+            UpgradeCountdown::read(&state)
         };
-        let own = Countdown::new(NOW);
-        assert_eq!(read_after(Countdown { level: own.level - 1, ..own }.to_transaction()), None);
+        let own = UpgradeCountdown::new(NOW);
+        assert_eq!(read_after(UpgradeCountdown { level: own.level - 1, ..own }.to_transaction()), None);
         assert_eq!(read_after(own.to_transaction()), Some(own));
-        assert_eq!(read_after(Countdown::cancellation()), None);
+        assert_eq!(read_after(UpgradeCountdown::cancellation()), None);
     }
 }
