@@ -76,6 +76,7 @@ pub(crate) fn run(
     blanks: BlankValues,
 ) -> Result<(), ApiError> {
     let row = &admission.target.row;
+    let rules = validation_of(row);
     let mut causes = match old {
         None => metadata::validate(row, new),
         Some(old) => {
@@ -89,18 +90,16 @@ pub(crate) fn run(
     if let Some(old) = &mut defaulted {
         super::defaulting::run(admission, old);
     }
-    causes.extend(added_violations(new, defaulted.as_ref(), |object| validation_of(row).validate(object)));
+    causes.extend(added_violations(new, defaulted.as_ref(), |object| rules.validate(object)));
     if row.storage_name() == DEFINITIONS {
         causes.extend(schema_rules::check(new, old));
     }
     causes.extend(certificate_fields::check(row, new, old));
     causes.extend(match &defaulted {
-        None => validation_of(row).validate_create(new),
-        Some(old) => validation_of(row).validate_part_update(
-            admission.target.part().unwrap_or(ObjectPart::Whole),
-            new,
-            old,
-        ),
+        None => rules.validate_create(new),
+        Some(old) => {
+            rules.validate_part_update(admission.target.part().unwrap_or(ObjectPart::Whole), new, old)
+        }
     });
     if admission.ctx.is_from_client() {
         if old.is_none() && row.built_in_kind() == Some(pod::KIND.name) {
