@@ -2,7 +2,6 @@
 # shellcheck disable=SC2016,SC2034  # the guests expand the commands, and other files read the variables
 # The cases of scripts/host-test.sh that begin on an earlier release. Both lists begin on hosts without Xebec.
 
-PREVIOUS_RELEASE=5434d73 PREVIOUS_VERSION=0.4.0
 # Release 0.1.0. Its shims are too old to be kept.
 FIRST_RELEASE=2ec7fc9
 

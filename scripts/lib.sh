@@ -7,6 +7,7 @@ TARGET_DIR=${CARGO_TARGET_DIR:-$ROOT/target}/$(uname -m)-unknown-linux-gnu
 PROFILE=${XEBEC_PROFILE:-demo}
 DEMO_DIR=${XEBEC_DEMO_DIR:-/var/lib/xebec-demo}
 DEMO_FAMILY=${XEBEC_DEMO_FAMILY:-4}
+PREVIOUS_RELEASE=5434d73 PREVIOUS_VERSION=0.4.0
 BRIDGE=xeb-br0
 MASTERS=(m1 m2 m3)
 [[ ${XEBEC_DEMO_NODES:-2} = [2-9] ]] || { echo "error: XEBEC_DEMO_NODES must be 2 to 9" >&2 && exit 1; }

@@ -2,13 +2,13 @@
 # Builds the binary of an earlier release from its commit, once for each user, and prints its path.
 # It takes released/COMMIT-xebec.zst in the folder $XEBEC_SHARED instead, if that exists.
 #
-#   released-binary.sh COMMIT
+#   released-binary.sh [COMMIT]    by default, the previous release
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$0")/lib.sh"
 
-[ $# = 1 ] || { usage && exit 2; }
-COMMIT=$1
+[ $# -le 1 ] || { usage && exit 2; }
+COMMIT=${1:-$PREVIOUS_RELEASE}
 FOLDER=${XDG_CACHE_HOME:-$HOME/.cache}/xebec/release-$COMMIT
 PACKED=${XEBEC_SHARED:-$ROOT/../shared}/released/$COMMIT-xebec.zst
 

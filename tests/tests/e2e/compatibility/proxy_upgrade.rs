@@ -15,8 +15,6 @@ use xebec_tests::programs;
 use xebec_tests::sandbox::downloading_command;
 use xebec_tests::waiting::eventually;
 
-/// The commit of 0.4.0.
-const PREVIOUS_RELEASE: &str = "5434d73";
 const BINARY_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/released-binary.sh");
 const TIMEOUT: Duration = Duration::from_secs(90);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -90,7 +88,7 @@ fn start_pod(demo: &Demo, number: u32, node: &str) -> String {
 
 pub(crate) fn connections_through_the_proxy_of_the_previous_release_outlive_the_upgrade() {
     let folder = tempfile::tempdir().expect("a folder");
-    let released = expect_success(downloading_command(BINARY_SCRIPT).arg(PREVIOUS_RELEASE));
+    let released = expect_success(&mut downloading_command(BINARY_SCRIPT));
     fs::copy(released.trim_end(), folder.path().join("xebec")).expect("copied");
     fs::copy(programs::xebec().with_file_name("guestbook"), folder.path().join("guestbook")).expect("copied");
     let Some(demo) = Demo::up_with_release(folder.path().join("xebec")) else { return };
