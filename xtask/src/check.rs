@@ -1,10 +1,11 @@
 //! `cargo xtask check`: the quick check before a commit. It runs the lints, and the tests of the packages that have
-//! changed. The packages that depend on those are only linted.
+//! changed. The packages that depend on those are only checked by Clippy.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Result;
+use cargo_metadata::Package;
 use clap::Args;
 
 use crate::commands::{WorkspaceDirs, read_output};
@@ -36,7 +37,11 @@ pub(crate) struct CheckArgs {
 pub(crate) fn run(args: &CheckArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
     let changed = list_changed_files(&dirs.root, &args.since)?;
-    verify::run_lints()?.finish()?;
+    let has_changed = |package: &Package| {
+        let folder = package.manifest_path.parent().expect("a manifest is in a folder");
+        changed.iter().any(|file| file.starts_with(folder))
+    };
+    verify::run_lints(has_changed)?.finish()?;
     let mut suites = SuiteSource::list()?;
     suites.retain(|suite| {
         suite.runs_in_ci() && changed.iter().any(|file| is_tested_by(&dirs.root, file, suite))

@@ -15,19 +15,24 @@ mod tokens;
 mod unused_dependencies;
 
 use anyhow::{Context, Result, bail};
-use cargo_metadata::{Metadata, MetadataCommand};
+use cargo_metadata::{Metadata, MetadataCommand, Package};
 
+use self::source_files::SourceFile;
 use crate::checklist::Checklist;
 use crate::commands::cargo_command;
 
-type Check = fn(&Metadata) -> Result<()>;
+type SourceCheck = fn(&Metadata, &[SourceFile]) -> Result<()>;
+type WorkspaceCheck = fn(&Metadata) -> Result<()>;
 
-const CHECKS: &[(&str, Check)] = &[
-    ("format", |_| cargo(&["fmt", "--all", "--check"], &[])),
-    ("file headers and folder scheme", folder_scheme::check),
-    ("string paths", string_paths::check),
+/// These judge each file by itself, so they can leave out the packages that have not changed.
+const SOURCE_CHECKS: &[(&str, SourceCheck)] = &[
+    ("file headers and folder scheme", |_, files| folder_scheme::check(files)),
+    ("string paths", |_, files| string_paths::check(files)),
     ("JSON keys", json_keys::check),
-    ("idioms", idioms::check),
+    ("idioms", |_, files| idioms::check(files)),
+];
+
+const WORKSPACE_CHECKS: &[(&str, WorkspaceCheck)] = &[
     ("unused dependencies", unused_dependencies::check),
     ("layering", layering::check),
     ("cycles between the agent's modules", module_cycles::check),
@@ -49,7 +54,7 @@ const LINT_VARIABLES: &[(&str, &str)] = &[
 /// # Errors
 /// Names the checks that failed.
 pub(crate) fn run() -> Result<()> {
-    let mut checklist = run_lints()?;
+    let mut checklist = run_lints(|_| true)?;
     checklist.run("docs", || {
         // `--examples` selects the same features as Clippy's `--all-targets`.
         cargo(
@@ -66,14 +71,32 @@ pub(crate) fn run() -> Result<()> {
     checklist.finish()
 }
 
-/// Runs the checks that are quick after a small change.
-pub(crate) fn run_lints() -> Result<Checklist> {
+/// Runs the checks that are quick after a small change. Those of single files read only the selected packages.
+pub(crate) fn run_lints(is_selected: impl Fn(&Package) -> bool) -> Result<Checklist> {
     let metadata = MetadataCommand::new().exec().context("cargo metadata")?;
     let mut checklist = Checklist::new("verify");
-    for (name, check) in CHECKS {
+    let mut packages = metadata.workspace_packages();
+    packages.retain(|package| is_selected(package));
+    if !packages.is_empty() {
+        checklist.run("format", || check_format(&packages));
+        let mut files = Vec::new();
+        for package in packages {
+            files.extend(source_files::read(&metadata, package)?);
+        }
+        for (name, check) in SOURCE_CHECKS {
+            checklist.run(name, || check(&metadata, &files));
+        }
+    }
+    for (name, check) in WORKSPACE_CHECKS {
         checklist.run(name, || check(&metadata));
     }
     Ok(checklist)
+}
+
+fn check_format(packages: &[&Package]) -> Result<()> {
+    let mut args = vec!["fmt", "--check"];
+    args.extend(packages.iter().flat_map(|package| ["--package", package.name.as_str()]));
+    cargo(&args, &[])
 }
 
 /// Turns the violations that a check found into its result.

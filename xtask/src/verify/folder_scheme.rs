@@ -4,10 +4,9 @@
 //! The rules read lines, not syntax trees. That is sufficient because rustfmt is checked too.
 
 use anyhow::Result;
-use cargo_metadata::Metadata;
 
 use super::fail_if_any;
-use super::source_files::{self, SourceFile};
+use super::source_files::SourceFile;
 
 /// The maximum length of a file. Aim for 400.
 const MAX_LINES: usize = 500;
@@ -18,16 +17,12 @@ const VAGUE_NAMES: &[&str] = &["common", "helpers", "manager", "misc", "util", "
 /// The program in this folder has its own runner, so the compiler drops a `#[test]` there without a word.
 const END_TO_END_FOLDER: &str = "tests/tests/e2e/";
 
-/// Checks every Rust file of the workspace.
+/// Checks these files.
 ///
 /// # Errors
 /// Lists each violation with its fix.
-pub(super) fn check(metadata: &Metadata) -> Result<()> {
-    let mut violations = Vec::new();
-    for package in metadata.workspace_packages() {
-        violations.extend(source_files::read(metadata, package)?.iter().flat_map(find_violations));
-    }
-    fail_if_any(violations)
+pub(super) fn check(files: &[SourceFile]) -> Result<()> {
+    fail_if_any(files.iter().flat_map(find_violations).collect())
 }
 
 fn find_violations(SourceFile { path, text }: &SourceFile) -> Vec<String> {

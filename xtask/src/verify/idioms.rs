@@ -1,22 +1,20 @@
 //! Keeps out three idioms that save a line at the reader's cost, and for which Clippy has no lint.
 
 use anyhow::Result;
-use cargo_metadata::Metadata;
 use proc_macro2::{Delimiter, TokenTree};
 
+use super::fail_if_any;
+use super::source_files::SourceFile;
 use super::tokens::{after, children, is, is_group, line, tokenize};
-use super::{fail_if_any, source_files};
 
-/// Checks all Rust files, tests included.
+/// Checks these files, tests included.
 ///
 /// # Errors
 /// Lists each use, with what to write instead.
-pub(super) fn check(metadata: &Metadata) -> Result<()> {
+pub(super) fn check(files: &[SourceFile]) -> Result<()> {
     let mut violations = Vec::new();
-    for package in metadata.workspace_packages() {
-        for file in source_files::read(metadata, package)? {
-            violations.extend(find_violations(&file.path, &tokenize(&file)?));
-        }
+    for file in files {
+        violations.extend(find_violations(&file.path, &tokenize(file)?));
     }
     fail_if_any(violations)
 }
@@ -67,7 +65,6 @@ fn is_tuple(token: &TokenTree) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::verify::source_files::SourceFile;
 
     fn count_violations(text: &str) -> usize {
         let file = SourceFile { path: "a.rs".to_owned(), text: format!("fn f() {{ {text} }}") };

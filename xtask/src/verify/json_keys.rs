@@ -21,7 +21,7 @@ use cargo_metadata::Metadata;
 use self::literal::find_literals;
 use self::type_table::TypeTable;
 use super::fail_if_any;
-use super::source_files::{self, SourceFile};
+use super::source_files::SourceFile;
 use super::tokens::tokenize;
 
 /// Exempts the next literal that has keys.
@@ -29,17 +29,15 @@ const EXEMPTION: &str = "// Unchecked keys: ";
 /// Exempts a file whose only purpose is to write another format.
 const FILE_EXEMPTION: &str = "// Unchecked keys in this file: ";
 
-/// Checks the product code of every crate.
+/// Checks the product code among these files.
 ///
 /// # Errors
 /// Lists each key that does not fit, and each exemption that is not needed.
-pub(super) fn check(metadata: &Metadata) -> Result<()> {
+pub(super) fn check(metadata: &Metadata, files: &[SourceFile]) -> Result<()> {
     let types = TypeTable::read(metadata.workspace_root.as_std_path())?;
     let mut violations = Vec::new();
-    for package in metadata.workspace_packages() {
-        for file in source_files::read(metadata, package)? {
-            violations.extend(find_violations(&file, &types)?);
-        }
+    for file in files {
+        violations.extend(find_violations(file, &types)?);
     }
     if !violations.is_empty() {
         violations.push(format!(

@@ -2,26 +2,21 @@
 //! reads as "not set". Clippy bans the methods that take a string (`crates/clippy.toml`), but cannot ban an operator.
 
 use anyhow::Result;
-use cargo_metadata::Metadata;
 
 use super::fail_if_any;
-use super::source_files::{self, SourceFile};
+use super::source_files::SourceFile;
 
 /// The crates below the model, which handle JSON of any shape.
 const EXEMPT_CRATES: [&str; 2] = ["crates/base/apimachinery/", "crates/base/schema/"];
 /// How a file says that it handles JSON outside the schema.
 const EXEMPTION: &str = "#![allow(clippy::disallowed_methods,";
 
-/// Checks the product code of every crate.
+/// Checks the product code among these files.
 ///
 /// # Errors
 /// Lists each line.
-pub(super) fn check(metadata: &Metadata) -> Result<()> {
-    let mut violations = Vec::new();
-    for package in metadata.workspace_packages() {
-        violations.extend(source_files::read(metadata, package)?.iter().flat_map(find_violations));
-    }
-    fail_if_any(violations)
+pub(super) fn check(files: &[SourceFile]) -> Result<()> {
+    fail_if_any(files.iter().flat_map(find_violations).collect())
 }
 
 fn find_violations(file: &SourceFile) -> Vec<String> {
