@@ -12,6 +12,7 @@ pub mod error;
 pub mod handshake_failure;
 pub mod peer_server;
 pub mod pinned;
+mod thread_safety;
 pub mod tls;
 pub mod tunnel;
 

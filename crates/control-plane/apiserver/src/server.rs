@@ -54,6 +54,27 @@ pub struct ApiServer {
     started_at: Instant,
 }
 
+xebec_transport::impl_send_and_sync!(ApiServer {
+    store,
+    settings,
+    outbound,
+    kinds,
+    admission,
+    measured,
+    authorizer,
+    user_slots,
+    open_requests,
+    priority_levels,
+    history,
+    watch_hub,
+    prometheus_metrics,
+    aggregator,
+    usage_cache,
+    token_keys,
+    usage,
+    started_at
+});
+
 impl ApiServer {
     /// Creates a server on a store. ServiceAccount tokens need keys, either in the settings or set
     /// later by [`ApiServer::set_token_keys`].

@@ -102,6 +102,23 @@ pub(crate) struct MasterContext {
     pub stop: CancellationToken,
 }
 
+xebec_transport::impl_send_and_sync!(MasterContext {
+    config,
+    cluster_id,
+    raft_id,
+    node,
+    api,
+    keys,
+    sealing_key,
+    ports,
+    files,
+    sessions,
+    liveness,
+    backup_catalog,
+    node_threads,
+    stop
+});
+
 impl MasterContext {
     /// The current time.
     #[must_use]

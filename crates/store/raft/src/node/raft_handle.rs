@@ -127,6 +127,23 @@ pub(crate) struct RaftHandle {
     pub(crate) membership_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
+xebec_transport::impl_send_and_sync!(RaftHandle {
+    raft,
+    settings,
+    proposals,
+    forwarding,
+    peers,
+    own_member,
+    log,
+    state_writer,
+    history,
+    published,
+    leadership,
+    health,
+    stop_reason,
+    membership_lock
+});
+
 impl RaftHandle {
     /// Proposes locally or to the leader. Retries as long as nothing was written.
     pub(crate) async fn propose(&self, bytes: Bytes) -> Result<TransactionReply, ProposeError> {
