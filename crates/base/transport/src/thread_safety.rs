@@ -1,7 +1,7 @@
 //! Spares the compiler from proving again and again that a service's state is `Send` and `Sync`.
 //!
 //! Each method of a tonic service has lifetimes of its own. So the compiler repeats that proof for each method, and
-//! walks every type that the state contains. For the API server and Raft, that is half of all type checking.
+//! walks every type that the state contains. In the master, that would be half of all type checking.
 
 /// Declares a struct `Send` and `Sync`, and has the compiler check once that this is true. It takes all the fields.
 ///
