@@ -87,7 +87,7 @@ finish_is_refused() {
 previous_release_forms_a_cluster() {
     local guest
     for guest in 1 2; do
-        "$ROOT/scripts/released-package.sh" $PREVIOUS_RELEASE $PREVIOUS_VERSION | on $guest 'cat >previous.deb'
+        "$ROOT/scripts/released-package.sh" "$PREVIOUS_RELEASE" "$PREVIOUS_VERSION" | on $guest 'cat >previous.deb'
         use_registry $guest
     done
     serve_a_web_page previous.deb
