@@ -169,7 +169,8 @@ single_host_jumps_from_the_first_release() {
     use_registry 2
     on 2 'rm /etc/systemd/system/xebec.service; archive/install.sh; systemctl enable xebec'
     await "the container of the old shim has ended" on 2 "[ ! -e /proc/$old ]"
-    on 2 xctl expose deployment nginx --port=80 --type=LoadBalancer
+    # An emulated host that restarts all its pods may answer too late, with or without the Service.
+    await "the Service exists" on 2 'xctl get service nginx || xctl expose deployment nginx --port=80 --type=LoadBalancer'
     await "port 80 answers" serves_port_80 2
     restarted=$(web_server_pids 2)
     on 2 systemctl restart xebec
