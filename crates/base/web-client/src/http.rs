@@ -1,12 +1,16 @@
 //! HTTP clients. They trust the system's root certificates, and take proxies from
 //! the environment.
 
+use std::error::Error;
+use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use anyhow::{Chain, Result, anyhow, bail};
+use anyhow::{Chain, Result, anyhow, ensure};
 use reqwest::{Client, Url, redirect};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::ClientConfig;
+use rustls::pki_types::CertificateDer;
+use xebec_transport::bundle_verifier::BundleVerifier;
 
 /// The read timeout also runs while connecting. It is this much longer than the connect timeout, so that an
 /// unreachable server is not reported as a silent one.
@@ -28,21 +32,20 @@ pub fn client(url: &Url, tls: ClientConfig, idle_timeout: Duration) -> Result<Cl
 
 /// Plain HTTP works without root certificates.
 pub fn tls_for(url: &Url) -> Result<ClientConfig> {
-    let mut roots = RootCertStore::empty();
-    if url.scheme() == "https" {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        if roots.is_empty() {
-            bail!("this machine has no trusted root certificates: install the package ca-certificates");
-        }
+    if url.scheme() != "https" {
+        return Ok(client_config(Vec::new()));
     }
-    client_config(roots)
+    let roots = rustls_native_certs::load_native_certs().certs;
+    ensure!(
+        !roots.is_empty(),
+        "this machine has no trusted root certificates: install the package ca-certificates"
+    );
+    Ok(client_config(roots))
 }
 
-/// TLS that trusts these roots.
-pub fn client_config(roots: RootCertStore) -> Result<ClientConfig> {
-    let config = ClientConfig::builder_with_provider(xebec_transport::tls::provider());
-    let config = config.with_safe_default_protocol_versions()?;
-    Ok(config.with_root_certificates(roots).with_no_client_auth())
+/// TLS that trusts these roots. As with curl and Go, a server's own certificate may be one of them.
+pub fn client_config(roots: Vec<CertificateDer<'static>>) -> ClientConfig {
+    BundleVerifier::new(Vec::new(), roots).into_config().with_no_client_auth()
 }
 
 /// The host of a URL, without the brackets around an IPv6 address.
@@ -55,4 +58,15 @@ pub fn without_wrappers(error: &reqwest::Error) -> anyhow::Error {
     let causes = Chain::new(error).skip_while(|cause| cause.is::<reqwest::Error>());
     let wrappers = usize::from(error.is_request() && !error.is_timeout());
     anyhow!(causes.skip(wrappers).map(ToString::to_string).collect::<Vec<_>>().join(": "))
+}
+
+/// Why TLS has failed, if that is the cause of this error.
+pub(crate) fn find_tls_error(error: &reqwest::Error) -> Option<&rustls::Error> {
+    Chain::new(error).find_map(|mut cause: &(dyn Error + 'static)| {
+        // An `io::Error` does not list what it wraps among its sources.
+        while let Some(inner) = cause.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
+            cause = inner;
+        }
+        cause.downcast_ref()
+    })
 }

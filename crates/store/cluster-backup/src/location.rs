@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use tokio::task::spawn_blocking;
 use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder, if_found, sync_folder};
-use xebec_web_client::s3::{ListedFile, S3Bucket, StorageRefusal};
+use xebec_web_client::s3::{BucketNotice, ListedFile, RetryPolicy, S3Bucket, StorageRefusal};
 
 use crate::is_backup;
 
@@ -45,6 +45,25 @@ impl BackupLocation {
         ensure!(!has_dots, "{} has a folder named . or ..: leave it out", argument.display());
         let bucket = Arc::new(S3Bucket::open(name, variable)?);
         Ok(Self::Remote { bucket, key: key.to_owned() })
+    }
+
+    /// The same place, for whose bucket this policy replaces [`RetryPolicy::PATIENT`].
+    #[must_use]
+    pub fn with_retries(&self, retries: RetryPolicy) -> Self {
+        match self {
+            Self::Local(_) => self.clone(),
+            Self::Remote { bucket, key } => {
+                Self::Remote { bucket: Arc::new(bucket.with_retries(retries)), key: key.clone() }
+            }
+        }
+    }
+
+    /// What will harm the backups in this folder later. It finds more once the folder has a file.
+    pub async fn notices(&self) -> Vec<BucketNotice> {
+        match self {
+            Self::Local(_) => Vec::new(),
+            Self::Remote { bucket, key } => Box::pin(bucket.notices(key)).await,
+        }
     }
 
     /// Whether it is a folder, or is written like one.
@@ -206,16 +225,20 @@ mod tests {
 
     use super::*;
 
-    /// An object on a server that answers one request with this status.
-    fn object_with_status(status: u16) -> BackupLocation {
+    /// An object on a server that answers one request with this status and body.
+    fn object_with_answer(status: u16, body: &'static str) -> BackupLocation {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
         let endpoint = format!("http://{}", listener.local_addr().expect("bound"));
         thread::spawn(move || {
             let (mut stream, _) = listener.accept().expect("a connection");
             BufReader::new(&stream).lines().find(|line| line.as_ref().is_ok_and(String::is_empty));
-            write!(stream, "HTTP/1.1 {status} -\r\ncontent-length: 0\r\n\r\n").expect("sent");
+            write!(stream, "HTTP/1.1 {status} -\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+                .expect("sent");
         });
-        let variable = |name: &str| Some(if name.contains("ENDPOINT") { &endpoint } else { "x" }.to_owned());
+        let variable = |name: &str| match name {
+            "AWS_ENDPOINT_URL" => Some(endpoint.clone()),
+            _ => name.contains("KEY").then(|| "x".to_owned()),
+        };
         BackupLocation::Remote {
             bucket: Arc::new(S3Bucket::open("hold", variable).expect("valid")),
             key: "a".into(),
@@ -225,7 +248,9 @@ mod tests {
     #[tokio::test]
     async fn failed_read_does_not_mean_a_free_name() {
         for (status, expected) in [(404, Some(true)), (403, Some(true)), (400, None), (409, None)] {
-            assert_eq!(object_with_status(status).is_replaceable().await.ok(), expected, "{status}");
+            assert_eq!(object_with_answer(status, "").is_replaceable().await.ok(), expected, "{status}");
         }
+        let cold = object_with_answer(403, "<Error><Code>InvalidObjectState</Code></Error>");
+        assert!(cold.is_replaceable().await.is_err_and(|error| error.to_string().contains("cold storage")));
     }
 }

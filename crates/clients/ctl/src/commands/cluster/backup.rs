@@ -16,6 +16,7 @@ use indicatif::HumanBytes;
 use jiff::Timestamp;
 use tonic::Streaming;
 use xebec_cluster_backup::file_names::file_name;
+use xebec_cluster_backup::s3::RetryPolicy;
 use xebec_cluster_backup::{BackupContent, BackupLocation, UnfinishedBackup, WrittenBackup};
 use xebec_files::create_folder;
 use xebec_rpc::v1::backup_response::{Part, Summary};
@@ -71,7 +72,8 @@ impl BackupCommand {
 }
 
 fn parse_location(argument: &Path) -> Result<BackupLocation> {
-    BackupLocation::parse(argument, |variable| std::env::var(variable).ok())
+    let location = BackupLocation::parse(argument, |variable| std::env::var(variable).ok())?;
+    Ok(location.with_retries(RetryPolicy::PATIENT.with_report(output::warning)))
 }
 
 fn parse_count(text: &str) -> Result<NonZeroUsize, &'static str> {

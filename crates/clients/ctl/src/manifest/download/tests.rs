@@ -4,8 +4,8 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 
 use rcgen::{CertificateParams, KeyPair};
+use rustls::ServerConfig;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
-use rustls::{RootCertStore, ServerConfig};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -213,13 +213,10 @@ async fn verifies_the_servers_certificate() {
     let server = WebServer::start(&[FILE], Some(TlsAcceptor::from(Arc::new(config)))).await;
     let address = format!("https://localhost:{}/web.yaml", server.port);
 
-    let mut roots = RootCertStore::empty();
-    roots.add(certificate).expect("valid root certificate");
-    let mut trusting =
-        Downloader { tls: Some(client_config(roots).expect("valid TLS configuration")), ..downloader() };
+    let mut trusting = Downloader { tls: Some(client_config(vec![certificate])), ..downloader() };
     assert_eq!(trusting.fetch(&address).await.expect("download succeeds"), b"a: 1\n");
 
-    let no_roots = client_config(RootCertStore::empty()).expect("valid TLS configuration");
+    let no_roots = client_config(Vec::new());
     let error =
         Downloader { tls: Some(no_roots), ..downloader() }.fetch(&address).await.expect_err("not trusted");
     let message = "localhost did not present a certificate that this machine trusts";

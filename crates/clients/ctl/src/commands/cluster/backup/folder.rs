@@ -6,8 +6,9 @@ use anyhow::{Context as _, Result};
 use jiff::Timestamp;
 use xebec_cluster_backup::BackupLocation;
 use xebec_cluster_backup::file_names::{file_name, list_times};
+use xebec_cluster_backup::s3::BucketNotice;
 
-use crate::output::Output;
+use crate::output::{self, Output};
 
 /// Keeps `keep` backups: the one of the time `newest` and those just before it. Removes the older ones.
 pub(super) async fn prune(
@@ -17,10 +18,14 @@ pub(super) async fn prune(
     out: &mut Output,
 ) -> Result<()> {
     let times = list_times(folder).await.with_context(|| format!("--keep: {folder}"))?;
-    for time in find_expired(&times, newest, keep) {
+    let expired = find_expired(&times, newest, keep);
+    for time in expired {
         let file = folder.join(&file_name(*time));
         file.remove().await.with_context(|| format!("--keep: cannot remove {file}"))?;
         out.line(format!("removed {file}"))?;
+    }
+    if !expired.is_empty() && folder.notices().await.contains(&BucketNotice::KeptVersions) {
+        output::warning(&BucketNotice::KeptVersions.to_string());
     }
     Ok(())
 }
