@@ -24,6 +24,7 @@ pub(crate) fn run_suite() -> ExitCode {
             folder_keeps_the_newest_backups,
             bucket_keeps_the_newest_backups,
             verify_reads_a_backup_without_a_cluster,
+            passphrase_file_is_read_as_text,
             refused_backup_changes_nothing,
             refused_restore_changes_nothing,
             terminal_asks_for_the_passphrase,
@@ -113,6 +114,18 @@ fn verify_reads_a_backup_without_a_cluster(masters: &Masters) {
     assert!(error.is_err_and(|error| error.contains("passphrase")));
     for words in ["backup one verify two", "backup --keep 1 verify two"] {
         assert!(run(masters, &masters.xctl(), words).is_err_and(|error| error.contains("takes one file")));
+    }
+}
+
+fn passphrase_file_is_read_as_text(masters: &Masters) {
+    let marked = format!("\u{feff}{PASSPHRASE}\r\n");
+    let utf16 = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_be_bytes));
+    for (name, content) in [("marked", marked.as_bytes()), ("utf16", &utf16)] {
+        fs::write(masters.dir().join(name), content).expect("the file is written");
+    }
+    run(masters, &masters.xctl(), "backup from-windows --passphrase-file utf16").expect("a backup");
+    for words in ["backup verify from-windows", "backup verify from-windows --passphrase-file marked"] {
+        run(masters, &masters.xctl(), words).expect(words);
     }
 }
 

@@ -17,6 +17,7 @@ use ring::rand::{SecureRandom as _, SystemRandom};
 use self::segment_cipher::{SALT_BYTES, SegmentCipher, TAG_BYTES};
 use crate::archive::{ArchiveReader, VerifiedArchive};
 use crate::error::BackupError;
+use crate::passphrase::list_forms;
 
 const MAGIC: [u8; 8] = *b"XEBECBAK";
 /// The newest file format that this binary reads and writes.
@@ -133,7 +134,7 @@ impl<R: Read + Seek> BackupFile<R> {
         Ok(Self { file, encrypted_bytes: hashed_bytes - HEADER_BYTES as u64, salt })
     }
 
-    /// Decrypts the archive, and verifies it.
+    /// Decrypts the archive, and verifies it. The passphrase is as it was typed, or the whole content of its file.
     ///
     /// # Errors
     /// If the passphrase is wrong, or the content is forged or newer.
@@ -144,19 +145,35 @@ impl<R: Read + Seek> BackupFile<R> {
     /// Decrypts the archive lazily, from its start. Each chunk is authenticated.
     ///
     /// # Errors
-    /// If the file is unreadable.
+    /// If the file is unreadable, or the passphrase is wrong.
     pub fn decrypt_chunks(
         &mut self,
         passphrase: &[u8],
     ) -> Result<impl Iterator<Item = Result<Vec<u8>, BackupError>>, BackupError> {
-        let mut cipher = SegmentCipher::new(passphrase, &self.salt)?;
-        self.file.seek(SeekFrom::Start(HEADER_BYTES as u64))?;
-        let encrypted = self.file.by_ref().take(self.encrypted_bytes);
-        let mut segments = read_chunks(encrypted, SEGMENT_BYTES + TAG_BYTES).peekable();
+        let mut cipher = self.find_cipher(passphrase)?;
+        let mut segments = self.read_segments()?.peekable();
         Ok(std::iter::from_fn(move || {
             let segment = segments.next()?;
             Some(segment.and_then(|segment| cipher.open(segment, segments.peek().is_none())))
         }))
+    }
+
+    /// Tries each form of the passphrase on the first segment.
+    fn find_cipher(&mut self, passphrase: &[u8]) -> Result<SegmentCipher, BackupError> {
+        let first = self.read_segments()?.next().transpose()?.unwrap_or_default();
+        let is_last = first.len() as u64 == self.encrypted_bytes;
+        for form in list_forms(passphrase) {
+            let cipher = SegmentCipher::new(&form, &self.salt)?;
+            if cipher.clone().open(first.clone(), is_last).is_ok() {
+                return Ok(cipher);
+            }
+        }
+        Err(BackupError::WrongPassphrase)
+    }
+
+    fn read_segments(&mut self) -> io::Result<impl Iterator<Item = Result<Vec<u8>, BackupError>>> {
+        self.file.seek(SeekFrom::Start(HEADER_BYTES as u64))?;
+        Ok(read_chunks(self.file.by_ref().take(self.encrypted_bytes), SEGMENT_BYTES + TAG_BYTES))
     }
 }
 

@@ -18,6 +18,7 @@ mod encryption;
 mod error;
 pub mod file_names;
 mod location;
+mod passphrase;
 pub mod staging;
 mod unfinished_backup;
 
@@ -25,5 +26,6 @@ pub use archive::{BackupContent, VerifiedArchive};
 pub use encryption::{BackupFile, BackupWriter, WrittenBackup, is_backup};
 pub use error::BackupError;
 pub use location::BackupLocation;
+pub use passphrase::decode_passphrase;
 pub use unfinished_backup::UnfinishedBackup;
 pub use xebec_web_client::s3;

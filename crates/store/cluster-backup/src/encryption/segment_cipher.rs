@@ -21,6 +21,7 @@ const PASSES: u32 = 3;
 const LANES: u32 = 4;
 
 /// Seals or opens the segments of one file, in order.
+#[derive(Clone)]
 pub(super) struct SegmentCipher {
     key: LessSafeKey,
     next_segment: u64,

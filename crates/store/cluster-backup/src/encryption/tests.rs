@@ -11,8 +11,12 @@ use crate::archive::tests::{archive, encoded, encoded_again};
 const PASSPHRASE: &[u8] = b"three masts";
 
 fn encrypt(archive: BackupContent) -> Vec<u8> {
+    encrypt_with(archive, PASSPHRASE)
+}
+
+fn encrypt_with(archive: BackupContent, passphrase: &[u8]) -> Vec<u8> {
     let mut file = Vec::new();
-    let mut writer = BackupWriter::new(&mut file, PASSPHRASE).expect("a key");
+    let mut writer = BackupWriter::new(&mut file, passphrase).expect("a key");
     archive.encode().try_for_each(|chunk| writer.add(&chunk)).expect("written");
     let written = writer.finish().expect("written");
     assert_eq!((written.bytes, written.sha256), (file.len() as u64, hex::encode(digest(&SHA256, &file))));
@@ -74,4 +78,23 @@ fn a_correct_hash_does_not_hide_dropped_or_swapped_segments() {
 fn newer_format_is_not_reported_as_damage() {
     let newer = forge(&encrypt(archive(5)), |content| content[MAGIC.len() + 3] += 1);
     assert!(matches!(decrypt(&newer), Err(BackupError::Newer)));
+}
+
+#[test]
+fn a_backup_whose_passphrase_has_a_byte_order_mark_opens_with_that_file_and_with_the_words() {
+    let marked = "\u{feff}three masts\r\n";
+    let utf16 = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
+    // As release 0.4.0 read these files.
+    for (saved, passphrase) in [(marked.as_bytes(), marked.trim_end().as_bytes()), (&utf16, &utf16)] {
+        let mut file = BackupFile::verify(Cursor::new(encrypt_with(archive(5), passphrase))).expect("intact");
+        for given in [saved, PASSPHRASE] {
+            assert_eq!(encoded_again(file.decrypt(given).expect("opened")), encoded(archive(5)));
+        }
+    }
+}
+
+#[test]
+fn other_words_open_nothing() {
+    let mut file = BackupFile::verify(Cursor::new(encrypt(archive(5)))).expect("intact");
+    assert!(matches!(file.decrypt(b"two masts"), Err(BackupError::WrongPassphrase)));
 }

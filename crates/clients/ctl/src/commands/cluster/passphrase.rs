@@ -7,11 +7,13 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
+use xebec_cluster_backup::decode_passphrase;
 
 use crate::output::Output;
 use crate::output::terminal::RawMode;
 
 const MAX_PASSPHRASE_BYTES: usize = 4096;
+const EMPTY: &str = "the passphrase is empty: a backup has the cluster's keys and needs one";
 const CTRL_C: u8 = 0x03;
 const CTRL_D: u8 = 0x04;
 const CTRL_U: u8 = 0x15;
@@ -26,7 +28,7 @@ pub(crate) struct PassphraseArgs {
 }
 
 impl PassphraseArgs {
-    /// The passphrase of an existing backup.
+    /// The passphrase of an existing backup. It is not decoded, because the backup may need the file's very bytes.
     pub(super) fn read(&self, out: &mut Output) -> Result<Vec<u8>> {
         match &self.passphrase_file {
             Some(path) => read_file(path).with_context(|| format!("--passphrase-file {}", path.display())),
@@ -40,7 +42,7 @@ impl PassphraseArgs {
         if self.passphrase_file.is_none() && prompt("Repeat it: ", out)? != passphrase {
             bail!("the passphrases differ: try again");
         }
-        Ok(passphrase)
+        decode(&passphrase)
     }
 }
 
@@ -50,15 +52,18 @@ fn read_file(path: &Path) -> Result<Vec<u8>> {
     validate(bytes)
 }
 
-/// Drops final line breaks, so that a passphrase from a file can also be typed.
-fn validate(mut passphrase: Vec<u8>) -> Result<Vec<u8>> {
+fn validate(passphrase: Vec<u8>) -> Result<Vec<u8>> {
     ensure!(
         passphrase.len() <= MAX_PASSPHRASE_BYTES,
         "the passphrase is too long: use at most {MAX_PASSPHRASE_BYTES} bytes"
     );
-    while passphrase.pop_if(|byte| matches!(byte, b'\n' | b'\r')).is_some() {}
-    ensure!(!passphrase.is_empty(), "the passphrase is empty: a backup has the cluster's keys and needs one");
+    ensure!(passphrase.iter().any(|byte| !matches!(byte, b'\n' | b'\r')), EMPTY);
     Ok(passphrase)
+}
+
+/// A file may have nothing but a byte-order mark.
+fn decode(saved: &[u8]) -> Result<Vec<u8>> {
+    Some(decode_passphrase(saved)).filter(|passphrase| !passphrase.is_empty()).context(EMPTY)
 }
 
 fn prompt(question: &str, out: &mut Output) -> Result<Vec<u8>> {
@@ -98,8 +103,9 @@ mod tests {
     }
 
     #[test]
-    fn passphrase_is_bounded_and_loses_only_its_line_break() {
-        assert_eq!(validate(b" three masts \r\n".into()).expect("valid"), b" three masts ");
+    fn passphrase_is_bounded_and_loses_only_its_mark_and_its_line_break() {
+        assert_eq!(decode("\u{feff} three masts \r\n".as_bytes()).expect("valid"), b" three masts ");
+        assert!(decode("\u{feff}\r\n".as_bytes()).is_err());
         assert!(validate(b"\n".into()).is_err());
         assert!(validate(vec![b'x'; MAX_PASSPHRASE_BYTES + 1]).is_err());
     }
