@@ -50,7 +50,7 @@ enum CheckPart {
     Replicated,
     /// Take replicated volumes through 200 seeded faults, on virtual hosts with two kernels.
     ReplicatedFaults,
-    /// Follow the tutorial, and restore many backups of busy databases.
+    /// Follow the tutorial, restore many backups of busy databases, and try three servers of S3.
     UserData,
     /// Run Kubernetes' conformance suite.
     Conformance,
@@ -156,7 +156,11 @@ fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &Resu
         CheckPart::ReplicatedFaults => {
             faults::run_schedules(dirs, binary, FaultSubject::Volumes, &Vec::from_iter(0..10), journal)
         }
-        CheckPart::UserData => test_in_turns("tests/user_data", dirs, binary),
+        CheckPart::UserData => {
+            let buckets = journal.resume("buckets", || test_in_turns("cluster-backup/buckets", dirs, binary));
+            let claims = journal.resume("claims", || test_in_turns("tests/user_data", dirs, binary));
+            buckets.and(claims)
+        }
         CheckPart::Faults => {
             let power_losses = journal.resume("power losses", || test_power_losses(dirs, binary));
             let model = journal.resume("replication model", check_replication_model);

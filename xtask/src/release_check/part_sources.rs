@@ -103,8 +103,8 @@ impl CheckPart {
             },
             Self::UserData => PartSources {
                 skipped_packages: &["xebec-replication"],
-                suites: &["user_data"],
-                own_paths: &["docs/start/tutorial.md", "packaging"],
+                suites: &["buckets", "user_data"],
+                own_paths: &["docs/start/tutorial.md", "packaging", "scripts/s3-servers.sh"],
                 ..whole
             },
             Self::Conformance | Self::Extended | Self::Guests => PartSources {

@@ -9,7 +9,7 @@ use cargo_metadata::{MetadataCommand, Package, Target};
 /// The program that has all end-to-end suites, each in a file beside its `main.rs`. It takes a suite's name.
 const END_TO_END_PROGRAM: &str = "e2e";
 /// These suites run only when they are named.
-const RELEASE_CHECK_SUITES: [&str; 2] = ["tests/compatibility", "tests/user_data"];
+const RELEASE_CHECK_SUITES: [&str; 3] = ["cluster-backup/buckets", "tests/compatibility", "tests/user_data"];
 
 /// Tests that run together in one process.
 #[derive(Clone, Debug)]
