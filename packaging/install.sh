@@ -3,7 +3,7 @@
 #
 #   install.sh            installs or upgrades; pods keep running
 #   install.sh --remove   stops everything and removes the programs; the data stays
-#   install.sh --purge    also deletes the configuration, the data and the backups
+#   install.sh --purge    also deletes the configuration and the data; backups and their passphrase stay
 set -eu
 
 case ${1:-} in

@@ -21,11 +21,11 @@ HOST_CASES=(
     second_master_joins_and_leaves
     removal_keeps_only_the_data
     node_joins_again_after_a_restore_of_old_keys
-    purge_leaves_nothing
+    purge_keeps_only_the_backups
     "${ROLLING_UPGRADE_CASES[@]}"
     "${JUMP_CASES[@]}"
     one_command_installs_an_archive
-    archive_purge_leaves_nothing
+    archive_purge_keeps_only_the_backups
 )
 
 serves_port_80() { [ "$(curl -sS --max-time 10 "http://10.0.2.1$1")" = welcome ]; }
@@ -72,6 +72,16 @@ EOF
 }
 
 assert_no_files() { on "$1" '! find /etc /usr /var/lib -name "*xebec*" -o -name "*xctl*" | grep . >&2'; }
+
+# assert_purge GUEST COMMAND: afterwards it deletes what was kept, because later cases need a host without Xebec.
+assert_purge() {
+    on "$1" 'sha256sum /etc/xebec/backup.passphrase $(ls /var/lib/xebec/backups/*.backup 2>/dev/null) >kept.sha256'
+    on "$1" "$2"
+    assert_nothing_runs "$1"
+    on "$1" 'sha256sum --check kept.sha256 && rm -rf /etc/xebec/backup.passphrase /var/lib/xebec/backups'
+    on "$1" 'rmdir /etc/xebec && { [ ! -e /var/lib/xebec ] || rmdir /var/lib/xebec; }'
+    assert_no_files "$1"
+}
 
 package_serves_a_web_page_in_five_commands() { serve_a_web_page xebec.deb; }
 
@@ -254,17 +264,11 @@ node_joins_again_after_a_restore_of_old_keys() {
     grep -qFx "$before" <(web_server_pids 2) || die "the node kept none of its containers"
 }
 
-purge_leaves_nothing() {
+purge_keeps_only_the_backups() {
     local guest
     for guest in 1 2; do
-        on $guest 'iptables -P FORWARD DROP; apt-get purge -y xebec'
-        assert_nothing_runs $guest
-        assert_no_files $guest
+        assert_purge $guest 'iptables -P FORWARD DROP; apt-get purge -y xebec'
     done
 }
 
-archive_purge_leaves_nothing() {
-    on 2 archive/install.sh --purge
-    assert_nothing_runs 2
-    assert_no_files 2
-}
+archive_purge_keeps_only_the_backups() { assert_purge 2 'archive/install.sh --purge'; }

@@ -10,7 +10,7 @@ ROLLING_UPGRADE_CASES=(
     rolling_upgrade_keeps_pods_and_connections
     previous_package_takes_the_hosts_back
     upgrade_is_finished_only_after_the_last_node
-    purge_leaves_nothing
+    purge_keeps_only_the_backups
 )
 
 JUMP_CASES=(

@@ -2,6 +2,8 @@
 //! files and run the same hooks.
 
 mod file_tree;
+#[cfg(test)]
+mod tests;
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
