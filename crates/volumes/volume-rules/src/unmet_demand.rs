@@ -34,7 +34,10 @@ pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> 
             fix: format!("create the {object} again {change}, or use the class of a CSI driver"),
         })
     };
-    if let Some(mode) = spec::ACCESS_MODES.get(claim).texts().find(|mode| mode.ends_with("Many")) {
+    // The node affinity of the other volumes keeps all their pods together.
+    if is_replicated
+        && let Some(mode) = spec::ACCESS_MODES.get(claim).texts().find(|mode| mode.ends_with("Many"))
+    {
         return unmet(&format!("the access mode {mode}"), "claim", "with ReadWriteOnce");
     }
     if (!is_disk || is_replicated) && spec::VOLUME_MODE.is(claim, VolumeMode::Block) {

@@ -51,10 +51,16 @@ fn class_is_missing_or_its_driver_is() {
 }
 
 #[test]
-fn folder_cannot_be_shared() {
-    let mut shared = claim("local-path");
-    shared["spec"]["accessModes"] = json!(["ReadWriteMany"]);
-    situation(shared).check(CLAIM, &expect!["PersistentVolumeClaim data is pending because a volume of the class local-path is a folder on one node and cannot have the access mode ReadWriteMany; to get a volume, create the claim again with ReadWriteOnce, or use the class of a CSI driver."]);
+fn folder_can_be_shared_and_a_replicated_volume_cannot() {
+    let shared = |class: &str| {
+        let mut shared = claim(class);
+        shared["spec"]["accessModes"] = json!(["ReadWriteMany"]);
+        situation(shared)
+    };
+    shared("local-path").check(CLAIM, &expect!["PersistentVolumeClaim data is pending because its class waits for the first pod that uses it; create that pod, and the claim gets a volume on its node."]);
+    let class = json!({"kind": "StorageClass", "metadata": {"name": "mirrored"}, "provisioner": "xebec.io/replicated",
+        "volumeBindingMode": "WaitForFirstConsumer"});
+    shared("mirrored").with(class).check(CLAIM, &expect!["PersistentVolumeClaim data is pending because a volume of the class mirrored is a file system that one node mounts and cannot have the access mode ReadWriteMany; to get a volume, create the claim again with ReadWriteOnce, or use the class of a CSI driver."]);
 }
 
 #[test]

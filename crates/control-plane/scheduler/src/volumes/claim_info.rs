@@ -119,9 +119,12 @@ impl ClaimInfo {
                 || (spec::DATA_SOURCE.is_set(claim) || spec::DATA_SOURCE_REF.is_set(claim))
                     && source_backup(claim).is_none()
         };
-        self.terms.attributes_class.is_empty()
-            && !self.terms.access_modes.iter().any(|mode| mode.ends_with("Many"))
-            && !self.unbound.as_ref().is_some_and(has_demands)
+        self.terms.attributes_class.is_empty() && !self.unbound.as_ref().is_some_and(has_demands)
+    }
+
+    /// Whether the claim has `ReadWriteMany` or `ReadOnlyMany`.
+    pub(super) fn is_for_many_nodes(&self) -> bool {
+        self.terms.access_modes.iter().any(|mode| mode.ends_with("Many"))
     }
 
     /// Whether only one pod at a time may use the claim.

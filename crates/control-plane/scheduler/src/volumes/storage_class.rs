@@ -48,7 +48,9 @@ impl StorageClassInfo {
                 node.has_local_path && claim.fits_on_one_node() && !claim.terms.is_block
             }
             LOCAL_DISK_PROVISIONER => claim.fits_on_one_node(),
-            REPLICATED_PROVISIONER => claim.fits_on_one_node() && !claim.terms.is_block,
+            REPLICATED_PROVISIONER => {
+                claim.fits_on_one_node() && !claim.terms.is_block && !claim.is_for_many_nodes()
+            }
             _ => true,
         };
         has_provisioner && self.allowed_topologies.matches(&node.name, &node.labels)

@@ -269,13 +269,33 @@ fn a_replicated_claim_needs_a_host_with_drbd_and_both_copies_take_room() {
 
 #[test]
 fn a_pod_holds_no_room_for_a_claim_that_nobody_will_bind() {
-    let shared = with(claim("data", "1Gi"), "spec.accessModes", json!(["ReadWriteMany"]));
+    let raw = with(claim("data", "1Gi"), "spec.volumeMode", "Block");
     let unfit =
         with(volume("v", "1Gi", "n2"), "spec.claimRef", json!({"namespace": "default", "name": "data"}));
     let upgraded = with(node("n2", "b"), "metadata.annotations", json!({"xebec.io/local-path-root": "/v"}));
     let mut scheduler = cluster(class("xebec.io/local-path"));
-    scheduler.put("nodes", upgraded).put(CLAIMS, shared).put(VOLUMES, unfit);
+    scheduler.put("nodes", upgraded).put(CLAIMS, raw).put(VOLUMES, unfit);
     assert!(scheduler.put("pods", user("db", "0", &["data"])).pass().contains("2 node(s) didn't find"));
+}
+
+#[test]
+fn the_pods_of_a_shared_folder_go_to_its_node() {
+    let shared = with(claim("data", "1Gi"), "spec.accessModes", json!(["ReadWriteMany"]));
+    let mut scheduler = cluster(class("xebec.io/local-path"));
+    for (name, zone) in [("n1", "a"), ("n2", "b")] {
+        scheduler.put(
+            "nodes",
+            with(node(name, zone), "metadata.annotations", json!({"xebec.io/local-path-root": "/v"})),
+        );
+    }
+    scheduler
+        .put(CLAIMS, shared)
+        .put("pods", user("a", "0", &["data"]))
+        .put("pods", user("b", "0", &["data"]));
+    expect![[r#"
+        a waits on n1, writes ["data"]
+        b waits on n1, writes []"#]]
+    .assert_eq(&scheduler.pass());
 }
 
 #[test]

@@ -182,9 +182,21 @@ fn the_scheduler_chooses_again_if_the_selected_node_is_gone() {
 }
 
 #[test]
+fn pods_share_a_folder_on_its_node() {
+    for mode in ["ReadWriteMany", "ReadOnlyMany"] {
+        let mut cluster = with_local_path(cluster());
+        put_claim(&mut cluster, "data", &json!({"accessModes": [mode]}));
+        edit_claim(&mut cluster, &SELECTED_NODE, "n1");
+        assert!(binding(&cluster, "data").starts_with("Bound"), "{mode}");
+        let volume = &cluster.list(VOLUMES, None)[0];
+        assert_eq!(volume.get(&["spec", "accessModes"]), Some(&json!([mode])));
+        assert_eq!(xebec_volume_records::local_path::folder_node(volume), Some("n1"));
+    }
+}
+
+#[test]
 fn local_path_refuses_what_a_folder_cannot_give() {
     for spec in [
-        json!({"accessModes": ["ReadWriteMany"]}),
         json!({"volumeMode": "Block"}),
         json!({"dataSource": {"kind": "PersistentVolumeClaim", "name": "original"}}),
     ] {
