@@ -11,6 +11,7 @@ pub mod container_start;
 pub mod eviction;
 pub mod failure_policy;
 pub mod image_pull;
+pub mod kept_claim;
 pub mod missing_data;
 pub mod oversized_claim;
 pub mod pod_rejection;

@@ -18,6 +18,7 @@ mod local_path;
 mod protection;
 mod provisioning;
 mod replicated;
+mod sleeping_users;
 pub(crate) mod storage_link;
 #[cfg(test)]
 mod tests;

@@ -61,7 +61,7 @@ fn delete_pod(component: &'static str, owner: &Object, pod: &Object, plan: &mut 
 }
 
 /// The number of items, in the type of a spec's counts.
-fn count(items: impl Iterator) -> i64 {
+pub(crate) fn count(items: impl Iterator) -> i64 {
     i64::try_from(items.count()).unwrap_or(i64::MAX)
 }
 

@@ -2,6 +2,7 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time;
+use xebec_messages::kept_claim;
 use xebec_model::object::metadata;
 use xebec_model::pod::{is_ready, node_name};
 use xebec_model::storage::CLAIM_PROTECTION;
@@ -17,7 +18,9 @@ const BUILT_IN_FINALIZERS: &[&str] = &["foregroundDeletion", "orphan", "kubernet
 
 /// Explains any terminating object, which only finalizers can delay.
 pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
-    if let Some(used) = explain_claim_in_use(facts, object) {
+    if let Some(used) =
+        explain_claim_of_sleeper(facts, object).or_else(|| explain_claim_in_use(facts, object))
+    {
         return used;
     }
     explain_finalizers(facts, object).unwrap_or_else(|| {
@@ -99,6 +102,14 @@ fn explain_finalizers(facts: &ClusterFacts, object: &Object) -> Option<Explanati
             format!("If that controller no longer exists, run {patch} to release {}.", kind_and_name(object)),
         ),
     )
+}
+
+fn explain_claim_of_sleeper(facts: &ClusterFacts, claim: &Object) -> Option<Explanation> {
+    let (kind, name) = kept_claim::find_keeper(claim)?;
+    let age = time_since_deletion(facts, claim);
+    let summary = format!("was deleted {age} ago but is kept for {kind} {name}, which sleeps or is waking.");
+    let fix = "Delete that workload or scale it to 0 if the data is no longer needed.";
+    Some(Explanation::unhealthy(claim, summary).fix(fix))
 }
 
 fn explain_claim_in_use(facts: &ClusterFacts, claim: &Object) -> Option<Explanation> {

@@ -28,6 +28,8 @@ pub enum StorageLink {
     UnboundClaims(String),
     /// The claims that name no volume and wait for one on this node.
     UnboundClaimsOnNode(String),
+    /// The claims of this namespace that are being deleted.
+    TerminatingClaims(String),
     /// The VolumeAttachments of this volume.
     AttachmentsOfVolume(String),
     /// The VolumeAttachments to this node.
@@ -67,6 +69,7 @@ fn claim_links(claim: &Object) -> Vec<StorageLink> {
         pvc::status::modify_volume_status::TARGET_VOLUME_ATTRIBUTES_CLASS_NAME,
     ];
     let mut links: Vec<_> = classes.iter().filter_map(|field| attributes_link(field.get(claim))).collect();
+    links.extend(claim.is_terminating().then(|| StorageLink::TerminatingClaims(claim.namespace().into())));
     match pvc::spec::VOLUME_NAME.get(claim) {
         "" => {
             links.push(StorageLink::UnboundClaims(class_name(claim).unwrap_or_default().into()));

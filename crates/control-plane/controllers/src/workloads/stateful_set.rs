@@ -9,7 +9,7 @@ mod members;
 mod pod_changes;
 mod replica_status;
 mod revision_pair;
-mod volume_claims;
+pub(crate) mod volume_claims;
 
 use jiff::Timestamp;
 use xebec_apimachinery::object::Object;

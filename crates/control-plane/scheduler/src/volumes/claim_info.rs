@@ -2,6 +2,7 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::selector::LabelSelector;
+use xebec_messages::kept_claim;
 use xebec_model::persistent_volume_claim::{spec, status};
 use xebec_model::storage::{SELECTED_NODE, claim_name, class_name, requested_bytes};
 use xebec_model::{AccessMode, ClaimPhase, Volume, VolumeMode, object, pod, volume};
@@ -85,7 +86,7 @@ impl ClaimInfo {
             unbound: (volume_name.is_empty() || phase != Some(ClaimPhase::Bound)).then(|| claim.clone()),
             owner_uid: claim.controller_uid().unwrap_or_default().to_owned(),
             is_lost: phase == Some(ClaimPhase::Lost),
-            is_terminating: claim.is_terminating(),
+            is_terminating: kept_claim::is_closed(claim),
         }
     }
 

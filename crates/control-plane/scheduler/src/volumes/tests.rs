@@ -299,6 +299,15 @@ fn the_pods_of_a_shared_folder_go_to_its_node() {
 }
 
 #[test]
+fn a_deleted_claim_takes_the_pods_of_the_sleeper_that_it_is_kept_for() {
+    let deleted = with(bound("data", "v"), "metadata.deletionTimestamp", "2026-01-01T00:00:00Z");
+    let kept = with(deleted, "metadata.annotations", json!({"xebec.io/kept-for": "Deployment/db"}));
+    let mut scheduler = TestScheduler::with_two_nodes();
+    scheduler.put(VOLUMES, volume("v", "1Gi", "n2")).put(CLAIMS, kept);
+    assert_eq!(scheduler.put("pods", user("db", "0", &["data"])).pass(), "db -> n2");
+}
+
+#[test]
 fn one_pod_at_a_time_uses_a_read_write_once_pod_claim() {
     let mut scheduler = TestScheduler::with_two_nodes();
     scheduler

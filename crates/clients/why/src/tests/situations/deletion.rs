@@ -31,6 +31,13 @@ fn claim_in_use() {
 }
 
 #[test]
+fn claim_of_a_sleeper() {
+    let mut claim = deleted("PersistentVolumeClaim", "data", "default", "kubernetes.io/pvc-protection");
+    claim["metadata"]["annotations"] = json!({"xebec.io/kept-for": "Deployment/web"});
+    Situation::default().with(claim).check("PersistentVolumeClaim/data", &expect!["PersistentVolumeClaim data was deleted 5m ago but is kept for Deployment web, which sleeps or is waking; delete that workload or scale it to 0 if the data is no longer needed."]);
+}
+
+#[test]
 fn pod_within_its_grace_period() {
     let mut pod = ready("web-a");
     pod["metadata"]["deletionTimestamp"] = "2026-11-24T10:10:20Z".into();

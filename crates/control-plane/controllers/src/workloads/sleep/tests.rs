@@ -146,6 +146,53 @@ fn sleep_is_no_scaling_that_deletes_claims() {
     );
 }
 
+/// The claims, each with the workload that it is kept for.
+fn claims(shop: &SleepingShop) -> String {
+    let describe = |claim: &Object| {
+        format!("{} {}; ", claim.name(), claim.annotation("xebec.io/kept-for").unwrap_or("-"))
+    };
+    shop.cluster.list(VOLUME_CLAIMS, Some("shop")).iter().map(describe).collect()
+}
+
+#[test]
+fn a_deleted_claim_stays_through_sleep_and_waking_and_ends_with_its_pod() {
+    let mut shop = SleepingShop::asleep("StatefulSet");
+    shop.cluster.delete(VOLUME_CLAIMS, "shop", "data-web-1", None);
+    shop.wait(0);
+    assert_eq!(claims(&shop), "data-web-0 -; data-web-1 StatefulSet/web; ");
+    shop.connect();
+    assert_eq!(shop.wait(0), RUNNING);
+    assert_eq!(claims(&shop), "data-web-0 -; data-web-1 -; ");
+    let is_deleted = |shop: &SleepingShop| {
+        shop.cluster.get(VOLUME_CLAIMS, "shop", "data-web-1").is_none_or(|claim| claim.is_terminating())
+    };
+    assert!(is_deleted(&shop), "the pod has woken on the old claim");
+    shop.cluster.delete(PODS, "shop", "web-1", None);
+    assert_eq!(shop.wait(0), RUNNING);
+    assert!(!is_deleted(&shop), "the next pod gets a new claim");
+}
+
+#[test]
+fn a_deleted_claim_goes_with_its_sleeping_deployment() {
+    let mut shop = SleepingShop::new("Deployment", json!({}));
+    for name in ["data", "unused"] {
+        shop.cluster.put(json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
+            "metadata": {"namespace": "shop", "name": name}, "spec": {"storageClassName": ""}}));
+    }
+    let volumes = json!([{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]);
+    shop.cluster
+        .edit(DEPLOYMENTS, "shop", "web", |it| it.set(&["spec", "template", "spec", "volumes"], volumes));
+    shop.wait(0);
+    for name in ["data", "unused"] {
+        shop.cluster.delete(VOLUME_CLAIMS, "shop", name, None);
+    }
+    assert!(shop.wait(70).starts_with("asleep, 0 pods"));
+    assert_eq!(claims(&shop), "data Deployment/web; ");
+    shop.cluster.delete(DEPLOYMENTS, "shop", "web", None);
+    shop.cluster.run_by_events(&all());
+    assert_eq!(claims(&shop), "");
+}
+
 #[test]
 fn a_change_wakes_it() {
     for kind in ["Deployment", "StatefulSet"] {

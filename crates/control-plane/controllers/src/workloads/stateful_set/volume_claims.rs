@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use xebec_apimachinery::object::Object;
 use xebec_json::json;
+use xebec_messages::kept_claim;
 use xebec_model::object::metadata;
 use xebec_model::ordinals::split_ordinal;
 use xebec_model::stateful_set::spec;
@@ -32,7 +33,7 @@ pub(super) fn possible_sets(claim: &Object) -> impl Iterator<Item = &str> {
 }
 
 /// The ordinal of a claim, if it is named after a template of this set.
-pub(super) fn ordinal(set: &Object, claim: &Object) -> Option<i64> {
+pub(crate) fn ordinal(set: &Object, claim: &Object) -> Option<i64> {
     let (stem, ordinal) = split_ordinal(claim.name())?;
     let name = stem.strip_suffix(set.name())?.strip_suffix('-')?;
     spec::VOLUME_CLAIM_TEMPLATES
@@ -94,7 +95,7 @@ pub(super) fn find_expiring(view: &dyn ClusterView, set: &Object, pod: &Object) 
             controller_name(claim, owner.kind()) == Some(owner.name())
                 && claim.controller_uid() != Some(owner.uid())
         };
-        claim.is_terminating() || is_from_namesake(pod) || is_from_namesake(set)
+        kept_claim::is_closed(claim) || is_from_namesake(pod) || is_from_namesake(set)
     })
 }
 
