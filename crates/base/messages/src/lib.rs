@@ -16,6 +16,7 @@ pub mod missing_data;
 pub mod oversized_claim;
 pub mod pod_rejection;
 pub mod port_conflict;
+pub mod predecessor;
 pub mod preemption;
 pub mod probe;
 pub mod request_refusal;

@@ -19,6 +19,7 @@ mod kubelet_port;
 mod limits;
 mod master_outage;
 mod node;
+mod predecessors;
 mod probes;
 pub(crate) mod released_node;
 mod resizes;

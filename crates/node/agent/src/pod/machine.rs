@@ -40,6 +40,7 @@
 //! ```
 //!
 //! # Rules
+//! - A pod that waits for its [`predecessor`] only gets its images and its configuration.
 //! - Init containers run one after another. Each must exit with 0, or as a sidecar be started, before the
 //!   next container starts.
 //! - Main containers start in order. A container waits until the `postStart` hooks of those before it have
@@ -69,6 +70,7 @@ mod messages;
 mod outdated_shim;
 pub(crate) mod plan;
 mod pod_drain;
+mod predecessor;
 pub(crate) mod restart_all;
 pub(crate) mod restart_policy;
 pub(crate) mod review;
@@ -188,6 +190,9 @@ fn plan_active_pod(pod: &Object, sandbox: Option<&Sandbox>, history: &PodHistory
     let mut plan = PodPlan::default();
     if let Some(end) = active_deadline(pod) {
         plan.wake_by(end);
+    }
+    if predecessor::plan_preparation(&context, &mut plan) {
+        return plan;
     }
     plan_ephemeral_containers(&context, &mut plan);
     let main_containers_finished =

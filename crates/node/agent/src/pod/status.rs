@@ -11,6 +11,7 @@ mod size;
 
 use xebec_apimachinery::object::Object;
 use xebec_json::json;
+use xebec_model::storage::claim_names;
 use xebec_model::{PodPhase, PodStatus, object, owner_reference, pod, pod_status, stateful_set};
 
 use self::container::{ContainerSummary, container_status, ephemeral_status};
@@ -74,6 +75,7 @@ pub(crate) fn pod_status(input: &StatusInput<'_>) -> PodStatus {
 fn is_stateful(input: &StatusInput<'_>) -> bool {
     let mut owners = object::metadata::OWNER_REFERENCES.get(input.pod);
     owners.any(|owner| owner_reference::KIND.get(owner) == stateful_set::KIND.name)
+        || claim_names(input.pod).next().is_some()
 }
 
 /// Whether the node has ever started anything for the pod.

@@ -132,20 +132,41 @@ impl VolumeStore {
         container: &Container,
         sources: &mut SourceReader<'_>,
     ) -> Result<(), VolumeError> {
-        let mounted = container::VOLUME_MOUNTS.get(container).map(|mount| volume_mount::NAME.get(mount));
-        let devices = container::VOLUME_DEVICES.get(container).map(|device| volume_device::NAME.get(device));
-        let mut names: Vec<&str> = mounted.chain(devices).collect();
-        let mut seen = BTreeSet::new();
-        names.retain(|name| seen.insert(*name));
         let deadline = Instant::now() + UPDATE_TIMEOUT;
-        for name in names {
-            let volume = mounts::find_volume(bound, name)?;
-            let outcome = self.set_up_volume(bound, volume, sources, deadline).await;
-            outcome.map_err(|cause| VolumeError::SetUp { name: name.to_owned(), source: Box::new(cause) })?;
-        }
+        self.set_up_volumes(bound, find_volumes(bound, container)?, sources, deadline).await?;
         self.container_volumes(bound, container).check_modes()?;
         self.external.kubelet_paths.update(&bound.object);
         self.set_up_service_account(bound, container, deadline).await
+    }
+
+    /// Like [`Self::set_up_container`], but only for the volumes that end with the pod, and those of the host.
+    ///
+    /// # Errors
+    /// Which volume is not available, and why.
+    pub(crate) async fn set_up_own_volumes(
+        &self,
+        bound: &BoundPod,
+        container: &Container,
+        sources: &mut SourceReader<'_>,
+    ) -> Result<(), VolumeError> {
+        let mut volumes = find_volumes(bound, container)?;
+        volumes.retain(|volume| !external::is_external(volume));
+        self.set_up_volumes(bound, volumes, sources, Instant::now() + UPDATE_TIMEOUT).await
+    }
+
+    async fn set_up_volumes(
+        &self,
+        bound: &BoundPod,
+        volumes: Vec<&Volume>,
+        sources: &mut SourceReader<'_>,
+        deadline: Instant,
+    ) -> Result<(), VolumeError> {
+        for volume in volumes {
+            let name = volume::NAME.get(volume);
+            let outcome = self.set_up_volume(bound, volume, sources, deadline).await;
+            outcome.map_err(|cause| VolumeError::SetUp { name: name.to_owned(), source: Box::new(cause) })?;
+        }
+        Ok(())
     }
 
     async fn set_up_service_account(
@@ -309,6 +330,18 @@ impl VolumeStore {
             tracing::warn!(%error, "failed to unmount a pod's volumes in /var/lib/kubelet");
         }
     }
+}
+
+/// The volumes that a container mounts or has as devices, each once.
+pub(crate) fn find_volumes<'a>(
+    bound: &'a BoundPod,
+    container: &Container,
+) -> Result<Vec<&'a Volume>, VolumeError> {
+    let mounted = container::VOLUME_MOUNTS.get(container).map(|mount| volume_mount::NAME.get(mount));
+    let devices = container::VOLUME_DEVICES.get(container).map(|device| volume_device::NAME.get(device));
+    let mut seen = BTreeSet::new();
+    let names = mounted.chain(devices).filter(|name| seen.insert(*name));
+    names.map(|name| mounts::find_volume(bound, name)).collect()
 }
 
 fn remove_folder(folder: &Path) {

@@ -10,6 +10,7 @@ mod faults;
 mod hooks;
 mod image_pulls;
 mod observe;
+mod predecessors;
 mod resizing;
 mod tasks;
 mod without_master;

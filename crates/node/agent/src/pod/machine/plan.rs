@@ -37,6 +37,8 @@ pub(crate) enum SideEffect<'a> {
 pub(crate) enum PodStep {
     /// Create the sandbox.
     RunSandbox,
+    /// Provide the images and the configuration of a container, without its claims.
+    Prepare { container: String },
     /// Start this run of a container.
     Start { container: String, attempt: u32 },
     /// Run the `preStop` hook of a run, then send SIGTERM.

@@ -88,6 +88,7 @@ impl PodHistory {
         let mut effects = Vec::new();
         let is_first_review = !std::mem::replace(&mut self.admission_checked, true);
         if let Some(pod) = facts.pod {
+            self.end_wait_for_predecessor(pod);
             // A pod that was admitted, also by an earlier agent, stays until it is evicted.
             let is_new = !pod::status::START_TIME.is_set(pod) && facts.sandbox.is_none();
             if is_first_review && is_new && pod::is_active(pod) {

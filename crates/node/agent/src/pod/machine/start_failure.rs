@@ -1,5 +1,7 @@
 //! Why a start has failed. The next attempt, the container's status and the events all follow from the cause.
 
+use xebec_messages::predecessor::WAITING_REASON;
+
 /// Why a run did not start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum StartFailure {
@@ -14,6 +16,8 @@ pub(crate) enum StartFailure {
     PoliciesNotReady,
     /// A pull or the runtime is still at work.
     InProgress,
+    /// It is prepared, but the pod that its own replaces has yet to stop.
+    AwaitsPredecessor,
     InvalidImageName,
     /// The image is missing, and the pull policy is `Never`.
     NeverPulled,
@@ -39,6 +43,7 @@ impl StartFailure {
             Self::VolumeNotReady | Self::DevicesNotReady | Self::PoliciesNotReady | Self::InProgress => {
                 "ContainerCreating"
             }
+            Self::AwaitsPredecessor => WAITING_REASON,
             Self::InvalidImageName => "InvalidImageName",
             Self::NeverPulled => "ErrImageNeverPull",
             Self::PullFailed { .. } => "ErrImagePull",

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use xebec_apimachinery::object::Object;
-use xebec_model::{Container, container};
+use xebec_model::{Container, container, env_var};
 use xebec_runtime::{ContainerSpec, Sandbox, SelinuxLabels, host_has_selinux, parse_signal};
 
 use super::node_policy::NodePolicy;
@@ -101,6 +101,32 @@ impl ContainerSpecBuilder {
         self.plugin_devices.attach(pod, container, &mut spec).await.map_err(StartError::devices_not_ready)?;
         self.devices.attach(pod, container, &mut spec).await.map_err(StartError::devices_not_ready)?;
         Ok(spec)
+    }
+
+    /// Checks the limits, ConfigMaps and Secrets of a container. It touches no claim, which another pod may still write.
+    ///
+    /// # Errors
+    /// What is missing, for the pod's status.
+    pub(crate) async fn check_inputs(
+        &self,
+        bound: &BoundPod,
+        container: &Container,
+        sandbox: Option<&Sandbox>,
+    ) -> Result<(), StartError> {
+        let pod = &*bound.object;
+        resources::check_memory_limits(pod, container).map_err(StartError::invalid_config)?;
+        let sources = &mut SourceReader::new(&self.sources, pod, SourceFreshness::Fresh);
+        self.volumes
+            .set_up_own_volumes(bound, container, sources)
+            .await
+            .map_err(StartError::volume_not_ready)?;
+        // An init container has yet to write that file.
+        if container::ENV.get(container).any(|variable| env_var::value_from::FILE_KEY_REF.is_set(variable)) {
+            return Ok(());
+        }
+        let pod_ips = sandbox.map_or(&[][..], |sandbox| &sandbox.ips);
+        let env = self.environment.resolve(bound, container, pod_ips, sources).await;
+        env.map(drop).map_err(StartError::invalid_config)
     }
 
     /// A pod that started without labels stays so. They mean nothing on a host without SELinux, and portable

@@ -1,6 +1,6 @@
 //! Why a container did not start, with the reasons and event messages of Kubernetes.
 
-use xebec_messages::image_pull;
+use xebec_messages::{image_pull, predecessor};
 use xebec_model::{Container, container};
 use xebec_runtime::RuntimeError;
 use xebec_runtime::image::NameError;
@@ -34,6 +34,10 @@ impl StartError {
 
     pub(crate) fn policies_not_ready(error: impl ToString) -> Self {
         Self { cause: StartFailure::PoliciesNotReady, message: error.to_string() }
+    }
+
+    pub(crate) fn awaits_predecessor() -> Self {
+        Self { cause: StartFailure::AwaitsPredecessor, message: predecessor::WAITING_MESSAGE.to_owned() }
     }
 
     pub(crate) fn invalid_image_name(image: &str, error: &NameError) -> Self {
@@ -89,6 +93,7 @@ impl StartError {
             }
             // The worker records one event for the whole back-off.
             StartFailure::PullBackOff { .. } => Vec::new(),
+            StartFailure::AwaitsPredecessor => Vec::new(),
             StartFailure::InvalidImageName => vec![("InspectFailed", message), summary],
             StartFailure::NeverPulled => vec![("ErrImageNeverPull", message), summary],
             _ => vec![("Failed", format!("Error: {message}"))],

@@ -15,7 +15,7 @@ use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 
 use super::hooks::LifecycleHook;
 use super::{PodWorker, endpoint_drain};
-use crate::container_run::{has_running_containers, parse_run_id, run_id};
+use crate::container_run::{parse_run_id, run_id};
 use crate::events::EventRecorder;
 use crate::node::system_pods::is_system_pod;
 use crate::pod::admission::isolation::{self, PodRejection};
@@ -28,7 +28,6 @@ use crate::pod::resize::totals::PodTotals;
 use crate::pod::runtime_spec::start_error::StartError;
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::termination_message;
-use crate::pod::volumes::has_external_volumes;
 use crate::static_uid::is_static_uid;
 
 /// How long the set-up of a deleted pod may go on. A mount that works ends in this time, so its unmount does
@@ -78,9 +77,11 @@ impl PodWorker {
         }
         match (step, bound) {
             (PodStep::RunSandbox, Some(bound)) => self.run_sandbox(bound).await?,
+            (PodStep::Prepare { container }, Some(bound)) => Box::pin(self.prepare(bound, container)).await,
             (PodStep::Start { container, attempt }, Some(bound)) => {
                 // A deletion does not wait for the other starts of this plan.
                 if self.desired.borrow().is_wanted() {
+                    self.check_first_start(bound).await?;
                     self.start(bound, container, *attempt).await;
                 }
             }
@@ -107,7 +108,7 @@ impl PodWorker {
                 self.forget(bound.map(|bound| &*bound.object)).await?;
                 return Ok(StepOutcome::PodRemoved);
             }
-            (PodStep::RunSandbox | PodStep::Start { .. }, None) => {}
+            (PodStep::RunSandbox | PodStep::Prepare { .. } | PodStep::Start { .. }, None) => {}
         }
         Ok(StepOutcome::Continue)
     }
@@ -141,26 +142,6 @@ impl PodWorker {
         let spec = self.node.sandbox_specs.build(bound);
         self.sizing.record_pod(PodTotals::from_spec(&bound.object));
         self.node.runtime.run_sandbox(spec).await.map(drop)
-    }
-
-    /// A pod that has left the API may still be stopping, and no controller waits for it. So the node holds back a
-    /// pod that has its name, or may use its claims.
-    async fn check_predecessors(&self, bound: &BoundPod) -> Result<(), RuntimeError> {
-        let has_left_api = |other: &Sandbox| {
-            let stored = self.node.pods.get(&other.namespace, &other.name);
-            !is_static_uid(&other.pod_uid) && stored.is_none_or(|stored| stored.uid() != other.pod_uid)
-        };
-        let may_share_claim =
-            |other: &Sandbox| has_external_volumes(bound) && self.node.volumes.must_release(&other.pod_uid);
-        let predecessor = self.node.runtime.list().await?.into_iter().find(|other| {
-            other.namespace == bound.object.namespace()
-                && has_running_containers(other)
-                && has_left_api(other)
-                && (other.name == bound.object.name() || may_share_claim(other))
-        });
-        predecessor.map_or(Ok(()), |other| {
-            Err(RuntimeError::Invalid(format!("waiting for the removed pod {:?} to stop", other.name)))
-        })
     }
 
     /// Records that a run, or the whole pod, was told to stop. Returns whether the run still needs its
@@ -269,7 +250,7 @@ impl PodWorker {
         }
     }
 
-    fn record_failed_start(
+    pub(super) fn record_failed_start(
         &mut self,
         bound: &BoundPod,
         container: &str,
@@ -380,6 +361,7 @@ impl PodWorker {
             PodStep::RunSandbox => {
                 ("FailedCreatePodSandBox", format!("Failed to create pod sandbox: {cause}"))
             }
+            PodStep::Start { .. } => ("Failed", format!("Error: {cause}")),
             // `Invalid` is a volume that stays mounted. A deletion that no master accepts gets no event.
             PodStep::Forget if matches!(error, RuntimeError::Invalid(_)) => ("FailedUnMount", cause),
             _ => return,

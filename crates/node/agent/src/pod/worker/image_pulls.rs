@@ -74,7 +74,7 @@ impl PodWorker {
         self.ensure_image(bound, container, &spec.image, policy).await
     }
 
-    async fn ensure_image(
+    pub(super) async fn ensure_image(
         &mut self,
         bound: &BoundPod,
         container: &str,
