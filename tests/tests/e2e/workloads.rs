@@ -12,6 +12,7 @@ mod preemption;
 mod rollouts;
 mod secrets;
 mod service_account;
+mod sole_writers;
 mod stateful_sets;
 mod volumes;
 
@@ -48,6 +49,7 @@ pub(crate) fn run_suite() -> ExitCode {
             rollouts::deployment_rolls_out_and_back,
             rollouts::stalled_rollout_exceeds_its_deadline_and_stays_available,
             rollouts::paused_deployment_scales_but_does_not_roll_out,
+            sole_writers::one_pod_at_a_time_writes_the_claim_of_a_deployment,
             rollouts::daemon_set_keeps_its_revisions,
             autoscaling::deployment_follows_its_load,
             stateful_sets::pods_keep_their_dns_names_through_restart_undo_and_scaling,

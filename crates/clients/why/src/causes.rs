@@ -10,6 +10,7 @@ pub(crate) mod missing_data;
 pub(crate) mod missing_reference;
 pub(crate) mod mutual_waits;
 pub(crate) mod node_selection;
+pub(crate) mod predecessor;
 pub(crate) mod preemption;
 pub(crate) mod probe;
 pub(crate) mod probe_kill;

@@ -23,6 +23,7 @@
 //! - When an object changes, its old version is used only to find the objects to reconcile. No plan depends on it,
 //!   because a new leader has no old versions.
 //! - A Job counts each pod once, and a CronJob starts each run once, wherever a plan is interrupted.
+//! - The pod of a workload that needs a sole writer starts only after its predecessor has stopped, or was given up with its node.
 //! - A bound claim never gets another volume. A volume is deleted through its driver only if it is released and
 //!   detached and has the policy `Delete`. Either mistake would lose data.
 //! - A volume is detached only after its node has unmounted it, was deleted, or is out of service, because a silent
@@ -87,6 +88,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(workloads::deployment::Deployment),
         Box::new(workloads::replica_set::ReplicaSet),
         Box::new(workloads::replication_controller::ReplicationController),
+        Box::new(workloads::sole_writer::SoleWriters),
         Box::new(workloads::stateful_set::StatefulSet),
         Box::new(workloads::daemon_set::DaemonSet),
         Box::new(workloads::autoscaler::HorizontalPodAutoscaler),

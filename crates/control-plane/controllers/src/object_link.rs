@@ -27,6 +27,7 @@ use crate::workloads::daemon_set::target_node;
 use crate::workloads::job::tracking::is_tracked;
 use crate::workloads::replica_set::replica_counts::{ReplicaGroup, replica_link};
 use crate::workloads::sleep::sleepers;
+use crate::workloads::sole_writer;
 
 /// A set of objects that have something in common.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,6 +79,10 @@ pub enum ObjectLink {
     SleepersWithLabel(String, String),
     /// The workloads that are asleep.
     SleepingWorkloads,
+    /// The active pods that are to start after a predecessor.
+    HeldPods,
+    /// Those of the workload with this namespace and this `KIND/NAME`.
+    HeldPodsOfWorkload(String, String),
 }
 
 impl ObjectLink {
@@ -151,7 +156,7 @@ fn pod_links(pod: &Object) -> Vec<ObjectLink> {
         has_own_claims.then_some(ObjectLink::PodsWithOwnClaims),
         is_tracked(pod).then_some(ObjectLink::TrackedPods),
     ];
-    links.into_iter().flatten().collect()
+    links.into_iter().flatten().chain(sole_writer::links(pod)).collect()
 }
 
 fn daemon_pod_link(pod: &Object) -> Option<ObjectLink> {

@@ -8,6 +8,7 @@ use xebec_model::object::metadata;
 use xebec_model::{OwnerReference, object, owner_reference, replication_controller, workload};
 
 use crate::plan::Plan;
+use crate::resources::{DAEMON_SETS, JOBS, REPLICA_SETS, REPLICATION_CONTROLLERS, STATEFUL_SETS};
 use crate::view::ClusterView;
 
 /// Builds an owner reference that makes `owner` the controller.
@@ -43,6 +44,21 @@ pub(crate) fn find_controller(object: &Object) -> Option<&OwnerReference> {
 pub(crate) fn controller_name<'a>(object: &'a Object, kind: &str) -> Option<&'a str> {
     let reference = find_controller(object)?;
     if owner_reference::KIND.get(reference) == kind { owner_reference::NAME.find(reference) } else { None }
+}
+
+/// The controller of a pod, if it exists and is a built-in workload.
+pub(crate) fn find_owner(view: &dyn ClusterView, pod: &Object) -> Option<Object> {
+    let reference = find_controller(pod)?;
+    let resource = match owner_reference::KIND.get(reference) {
+        "DaemonSet" => DAEMON_SETS,
+        "Job" => JOBS,
+        "ReplicaSet" => REPLICA_SETS,
+        "ReplicationController" => REPLICATION_CONTROLLERS,
+        "StatefulSet" => STATEFUL_SETS,
+        _ => return None,
+    };
+    let owner = view.get(resource, pod.namespace(), owner_reference::NAME.get(reference))?;
+    (owner.uid() == owner_reference::UID.get(reference)).then_some(owner)
 }
 
 /// The selector at `spec.selector`. `None` if it is missing, invalid or empty, since an empty

@@ -23,6 +23,7 @@ pub(crate) mod storage_link;
 #[cfg(test)]
 mod tests;
 mod volume_phase;
+pub(crate) mod written_volumes;
 
 use xebec_apimachinery::object::Object;
 use xebec_json::Value;

@@ -11,6 +11,7 @@ pub(crate) mod pod_creation;
 pub(crate) mod replica_set;
 pub(crate) mod replication_controller;
 pub(crate) mod sleep;
+pub(crate) mod sole_writer;
 pub(crate) mod stateful_set;
 
 use std::time::Duration;

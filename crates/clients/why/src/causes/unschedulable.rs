@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use xebec_apimachinery::object::Object;
+use xebec_messages::predecessor::is_held_back;
 use xebec_model::pod::{FAILED_CLAIM_CREATION, awaited_device_claim, is_ready};
 use xebec_model::resources::{Resources, requests};
 use xebec_model::taint::Taint;
@@ -92,8 +93,9 @@ fn explain_old_pod(facts: &ClusterFacts, pod: &Object) -> Option<Explanation> {
     let nodes = NodeCheck::for_all_nodes(facts, pod, &old_pods).ok()?;
     let free = nodes.iter().find(|node| node.failures.is_empty())?;
     let holder = old_pods.iter().find(|old| pod::node_name(old) == Some(&free.name)).or(old_pods.first())?;
+    let goal = if is_held_back(pod) { "has its images" } else { "is ready" };
     let sentence = format!(
-        "The rollout keeps the old pod {} until {} is ready, but the two do not fit beside each other.",
+        "The rollout keeps the old pod {} until {} {goal}, but the two do not fit beside each other.",
         holder.name(),
         pod.name()
     );

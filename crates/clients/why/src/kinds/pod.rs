@@ -11,9 +11,9 @@ use xebec_model::{PodPhase, condition, event, object};
 
 use super::node;
 use crate::causes::{
-    failed_pod, image, log_clue, missing_data, missing_reference, mutual_waits, preemption, probe,
-    quantity_mistake, replicated_volume, restart, service_dependency, terminating, traffic, unbound_claim,
-    unschedulable,
+    failed_pod, image, log_clue, missing_data, missing_reference, mutual_waits, predecessor, preemption,
+    probe, quantity_mistake, replicated_volume, restart, service_dependency, terminating, traffic,
+    unbound_claim, unschedulable,
 };
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, ContainerInfo};
@@ -56,7 +56,8 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
         None if is_ready(pod) => {
             return traffic::check_pods(facts, pod, &[pod], explain_healthy(facts, pod, &containers));
         }
-        None => explain_not_ready(facts, pod, node, &containers),
+        None => predecessor::explain(facts, pod)
+            .unwrap_or_else(|| explain_not_ready(facts, pod, node, &containers)),
     };
     if containers.iter().any(may_wait_for_a_call) {
         traffic::add_blocked_call(facts, pod, trouble)

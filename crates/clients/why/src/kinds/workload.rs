@@ -93,7 +93,7 @@ fn explain_deployment(facts: &ClusterFacts, object: &Object) -> Explanation {
         ))
 }
 
-fn rollout_command(facts: &ClusterFacts, object: &Object, verb: &str) -> String {
+pub(crate) fn rollout_command(facts: &ClusterFacts, object: &Object, verb: &str) -> String {
     let kind = object.kind().to_ascii_lowercase();
     facts.command(object.namespace(), format!("rollout {verb} {kind}/{}", object.name()))
 }

@@ -9,22 +9,22 @@
 //! A node that shuts down loses the same pods, each as soon as its agent begins to stop it. No pod is
 //! evicted for its node's health unless another node could take it. Taints of users always evict.
 //!
-//! The default tolerations of 300 seconds that every pod gets are ignored. Other tolerations apply.
+//! The default tolerations of 300 seconds that every pod gets count only for some: see [`patience`].
 
 mod destinations;
+pub(crate) mod patience;
 
 use std::cell::RefCell;
 
 use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
-use xebec_model::ConditionStatus::True;
-use xebec_model::object::metadata;
 use xebec_model::taint::{NOT_READY, Taint, Toleration, UNREACHABLE, taints, tolerations};
-use xebec_model::{TaintEffect, condition, node, owner_reference, pod, taint_spec};
+use xebec_model::{TaintEffect, node, owner_reference, pod, taint_spec};
 
 use self::destinations::DestinationNodes;
+use self::patience::TaintedPod;
 use crate::controller::{Controller, ObjectKey};
-use crate::nodes::eviction::{EvictionTime, Evictor, stamp_taint, toleration_start};
+use crate::nodes::eviction::{EvictionTime, Evictor, stamp_taint};
 use crate::nodes::node_health::{self, DisruptionState, time_since_heartbeat};
 use crate::object_link::{ObjectLink, is_settled_node};
 use crate::owner::find_controller;
@@ -39,9 +39,6 @@ const EVICTOR: Evictor = Evictor {
     event_reason: "TaintManagerEviction",
     event_message: |pod| format!("Marking for deletion Pod {}/{}", pod.namespace(), pod.name()),
 };
-
-/// How long pods stay on a node that reports itself as not ready, as in Kubernetes.
-const NOT_READY_TOLERATION_SECONDS: i64 = 300;
 
 /// The taint eviction controller.
 pub(crate) struct TaintEviction;
@@ -125,7 +122,7 @@ fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) 
         plan.update(node, with_taint_times(node.clone(), now));
     }
     for pod in &active {
-        EVICTOR.evict_when_due(pod, eviction_time(pod, &taints, &facts, now), now, plan);
+        EVICTOR.evict_when_due(pod, eviction_time(view, pod, &taints, &facts, now), now, plan);
     }
 }
 
@@ -148,20 +145,16 @@ fn with_taint_times(mut node: Object, now: Timestamp) -> Object {
     node
 }
 
-fn eviction_time(pod: &Object, taints: &[Taint], node: &NodeFacts<'_>, now: Timestamp) -> EvictionTime {
-    let tolerations = tolerations(pod);
+fn eviction_time(
+    view: &dyn ClusterView,
+    pod: &Object,
+    taints: &[Taint],
+    node: &NodeFacts<'_>,
+    now: Timestamp,
+) -> EvictionTime {
     let time_for_taint = |taint: &Taint| {
-        let matching: Vec<&Toleration> = tolerations
-            .iter()
-            .filter(|toleration| toleration.tolerates(taint) && !toleration.is_default())
-            .collect();
-        let added = taint.time_added.as_deref().and_then(|text| text.parse().ok());
-        let start = toleration_start(added, bound_at(pod), now);
-        if matching.is_empty() {
-            return untolerated_eviction(pod, taint, start, node, now);
-        }
-        let shortest = matching.iter().filter_map(|toleration| toleration.seconds).min();
-        shortest.map_or(EvictionTime::Never, |seconds| EvictionTime::after(start, seconds))
+        let tainted = TaintedPod::new(view, pod, taint, now);
+        tainted.written_toleration_end().unwrap_or_else(|| untolerated_eviction(&tainted, node, now))
     };
     let allowed_time = |taint: &Taint| match time_for_taint(taint) {
         EvictionTime::At(time) if time <= now && !node.allows_eviction(pod, taint) => EvictionTime::Undecided,
@@ -170,28 +163,21 @@ fn eviction_time(pod: &Object, taints: &[Taint], node: &NodeFacts<'_>, now: Time
     taints.iter().map(allowed_time).fold(EvictionTime::Never, |a, b| a.earliest(b, now))
 }
 
-fn untolerated_eviction(
-    pod: &Object,
-    taint: &Taint,
-    start: Timestamp,
-    node: &NodeFacts<'_>,
-    now: Timestamp,
-) -> EvictionTime {
-    match taint.key.as_str() {
+fn untolerated_eviction(tainted: &TaintedPod<'_>, node: &NodeFacts<'_>, now: Timestamp) -> EvictionTime {
+    let pod = tainted.pod;
+    match tainted.taint.key.as_str() {
         UNREACHABLE | NOT_READY if node.is_out_of_service => EvictionTime::At(now),
         UNREACHABLE | NOT_READY if !allows_overlap(pod) => EvictionTime::Never,
-        UNREACHABLE => node.eviction_time.map_or(EvictionTime::Undecided, EvictionTime::At),
+        UNREACHABLE => match (node.eviction_time, tainted.default_toleration_end()) {
+            (None, _) => EvictionTime::Undecided,
+            (Some(time), EvictionTime::At(end)) if tainted.must_not_run_twice() => {
+                EvictionTime::At(time.max(end))
+            }
+            (Some(time), _) => EvictionTime::At(time),
+        },
         NOT_READY if node.is_shutting_down && !pod::is_ready(pod) => EvictionTime::At(now),
-        NOT_READY => EvictionTime::after(start, NOT_READY_TOLERATION_SECONDS),
+        NOT_READY => tainted.default_toleration_end(),
         _ => EvictionTime::At(now),
-    }
-}
-
-/// The time at which a pod was bound to its node.
-fn bound_at(pod: &Object) -> Option<Timestamp> {
-    match condition::find_with(pod, "PodScheduled", True) {
-        Some(scheduled) => condition::LAST_TRANSITION_TIME.find(scheduled),
-        None => metadata::CREATION_TIMESTAMP.find(pod),
     }
 }
 
@@ -232,8 +218,11 @@ fn node_eviction_time(view: &dyn ClusterView, node: &Object, now: Timestamp) -> 
 }
 
 fn unreachable_since(node: &Object) -> Option<Timestamp> {
-    let taint = evicting_taints(node).into_iter().find(|taint| taint.key == UNREACHABLE)?;
-    taint.time_added?.parse().ok()
+    unreachable_taint(node)?.time_added?.parse().ok()
+}
+
+fn unreachable_taint(node: &Object) -> Option<Taint> {
+    evicting_taints(node).into_iter().find(|taint| taint.key == UNREACHABLE)
 }
 
 #[cfg(test)]

@@ -4,7 +4,8 @@
 //! One reconcile takes every step that the current state allows on ReplicaSets in memory: it finds
 //! or creates the ReplicaSet of the current template, scales it up and scales the others down. Then
 //! it writes the changes. At no time are more than `replicas + maxSurge` pods requested, or fewer
-//! than `replicas - maxUnavailable` left available.
+//! than `replicas - maxUnavailable` left available. The exception is a [sole writer](super::sole_writer), whose old pod
+//! ends before the new one starts.
 
 mod recreate;
 mod replica_sets;
@@ -19,6 +20,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use replica_sets::ReplicaSets;
 use xebec_apimachinery::object::Object;
+use xebec_messages::predecessor::STARTS_AFTER;
 use xebec_model::deployment::spec::strategy;
 use xebec_model::object::metadata;
 use xebec_model::sleep_names::is_asleep;
@@ -46,7 +48,7 @@ impl Controller for Deployment {
         match resource {
             DEPLOYMENTS => vec![ObjectKey::from_object(DEPLOYMENTS, object)],
             REPLICA_SETS => owner_keys(view, object, "Deployment", DEPLOYMENTS),
-            PODS => owner_with_recreate(view, object).into_iter().collect(),
+            PODS => waiting_owner(view, object).into_iter().collect(),
             _ => Vec::new(),
         }
     }
@@ -66,16 +68,23 @@ impl Controller for Deployment {
     }
 }
 
-/// The Deployment of a pod, if it uses the strategy `Recreate`, which waits for old pods to
-/// terminate. Other Deployments follow their pods through the status of their ReplicaSets.
-fn owner_with_recreate(view: &dyn ClusterView, pod: &Object) -> Option<ObjectKey> {
+/// The Deployment of a pod, if it waits for old pods to terminate, or for a held pod to get its images. Other
+/// Deployments follow their pods through the status of their ReplicaSets.
+fn waiting_owner(view: &dyn ClusterView, pod: &Object) -> Option<ObjectKey> {
     let set = view.get(REPLICA_SETS, pod.namespace(), controller_name(pod, "ReplicaSet")?)?;
     let deployment = view.get(DEPLOYMENTS, pod.namespace(), controller_name(&set, "Deployment")?)?;
-    uses_recreate(&deployment).then(|| ObjectKey::from_object(DEPLOYMENTS, &deployment))
+    let waits = uses_recreate(&deployment) || pod.annotation(STARTS_AFTER).is_some();
+    waits.then(|| ObjectKey::from_object(DEPLOYMENTS, &deployment))
 }
 
 pub(super) fn uses_recreate(deployment: &Object) -> bool {
     strategy::TYPE.is(deployment, DeploymentUpdateType::Recreate)
+}
+
+/// Whether `maxUnavailable` is written as 0. The default of 25% only rounds to that.
+pub(super) fn asks_for_overlap(deployment: &Object) -> bool {
+    let written = strategy::rolling_update::MAX_UNAVAILABLE.find(deployment);
+    workloads::int_or_percent(written, "25%", 100, PercentRounding::Down) == 0
 }
 
 fn is_paused(deployment: &Object) -> bool {
@@ -142,6 +151,7 @@ fn sync(view: &dyn ClusterView, deployment: &Object, now: Timestamp, plan: &mut 
     } else if uses_recreate(deployment) {
         recreate::advance(view, &bounds, &mut sets);
     } else {
+        rolling::make_way_for_sole_writer(view, &mut sets);
         rolling::advance(&bounds, &mut sets);
     }
     status::update(&mut new, &sets, now);

@@ -36,9 +36,9 @@ use crate::owner::{candidates, claim, owner_selector};
 use crate::plan::Plan;
 use crate::resources::{JOBS, PODS};
 use crate::view::ClusterView;
-use crate::workloads::delete_pod;
 use crate::workloads::pod_creation::{self, MAX_PODS_PER_PLAN};
 use crate::workloads::replica_set::owner_keys;
+use crate::workloads::{delete_pod, sole_writer};
 
 const COMPONENT: &str = "job-controller";
 
@@ -116,6 +116,7 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, job: &Object, now: Timestamp, p
     if surplus.is_empty() && parallelism::count_missing(&progress) > 0 {
         let allowed = pod_creation::allowed_count(view, key, COMPONENT, job, &owned, plan);
         let missing = parallelism::missing_pods(&progress, allowed, now, plan);
+        let missing = missing.map(|pod| sole_writer::hold_if_needed(view, job, pod, now));
         create_pods(job, missing, view.last_rejection(key), plan);
     }
 }

@@ -27,6 +27,7 @@ use crate::view::ClusterView;
 use crate::workloads::deployment::uses_recreate;
 use crate::workloads::pod_creation::{self, MAX_PODS_PER_PLAN};
 use crate::workloads::sleep::sleepers::sleeping_owner;
+use crate::workloads::sole_writer;
 use crate::{pods, workloads};
 
 const COMPONENT: &str = "replicaset-controller";
@@ -125,8 +126,8 @@ pub(crate) fn sync(
     let mut active = claim(set, candidates, plan);
     if !set.is_terminating() && active.len() < desired && !is_namespace_terminating(view, set.namespace()) {
         let allowed = pod_creation::allowed_count(view, key, component, set, &active, plan);
-        let missing =
-            (0..allowed.min(desired - active.len())).map(|salt| pods::from_template(set, now, salt));
+        let build = |salt| sole_writer::hold_if_needed(view, set, pods::from_template(set, now, salt), now);
+        let missing = (0..allowed.min(desired - active.len())).map(build);
         if let Some(error) = view.last_rejection(key) {
             // The event comes first, since the driver stops at the first create that fails.
             plan.warn(component, set, "FailedCreate", format!("Error creating: {error}"));

@@ -1,8 +1,8 @@
 //! Adds the default tolerations for nodes that are not ready or unreachable, for five minutes, as
 //! in Kubernetes.
 //!
-//! They are there for compatibility and do not delay recovery: the cluster replaces the pods of a
-//! lost node within seconds.
+//! They delay the replacement of a lost node's pod only if it belongs to a Job, or writes a volume that nothing
+//! fences. The cluster replaces the others within seconds.
 
 use xebec_apimachinery::object::Object;
 use xebec_json::json;

@@ -77,6 +77,57 @@ fn default_tolerations_do_not_delay_eviction() {
 }
 
 #[test]
+fn a_written_toleration_of_five_minutes_counts() {
+    let mut cluster = cluster(3);
+    let written =
+        json!([{"key": UNREACHABLE, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}]);
+    let set = cluster.put(json!({"apiVersion": "apps/v1", "kind": "ReplicaSet",
+        "metadata": {"namespace": "default", "name": "set"}, "spec": {"template": {"spec": {"tolerations": written}}}}));
+    put_pod(&mut cluster, "patient", "n1", "ReplicaSet", written);
+    let owners = json!([crate::owner::controller_reference(&set)]);
+    cluster.edit(PODS, "default", "patient", |pod| pod.set(&["metadata", "ownerReferences"], owners));
+    assert_eq!(evictions(&mut cluster, &["n1"], 310), "10 s: delete Pod web1\n305 s: delete Pod patient\n");
+}
+
+#[test]
+fn jobs_and_writers_that_nothing_fences_get_five_minutes() {
+    let mut cluster = cluster(3);
+    let provisioner = json!({"pv.kubernetes.io/provisioned-by": "xebec.io/replicated"});
+    cluster.put(json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "v", "annotations": provisioner}}));
+    cluster.put(json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
+        "metadata": {"namespace": "default", "name": "replicated"}, "spec": {"volumeName": "v"}}));
+    let twenty = json!([{"key": UNREACHABLE, "operator": "Exists", "tolerationSeconds": 20}]);
+    put_pod(&mut cluster, "job", "n1", "Job", json!([]));
+    for (name, source, settings, tolerations) in [
+        ("writer", "persistentVolumeClaim", json!({"claimName": "shared"}), json!([])),
+        ("hasty-writer", "persistentVolumeClaim", json!({"claimName": "shared"}), twenty),
+        ("fenced-writer", "persistentVolumeClaim", json!({"claimName": "replicated"}), json!([])),
+        ("reader", "persistentVolumeClaim", json!({"claimName": "shared", "readOnly": true}), json!([])),
+        ("nfs-writer", "nfs", json!({"server": "files", "path": "/"}), json!([])),
+        ("scratch-writer", "ephemeral", json!({}), json!([])),
+    ] {
+        put_pod(&mut cluster, name, "n1", "ReplicaSet", tolerations);
+        let mut volume = json!({"name": "v"});
+        volume[source] = settings;
+        cluster.edit_unchecked(PODS, "default", name, |pod| {
+            pod.set(&["spec", "volumes"], json!([volume]));
+            pod.set(&["spec", "containers"], json!([{"volumeMounts": [{"name": "v", "mountPath": "/v"}]}]));
+        });
+    }
+    expect![[r#"
+        10 s: delete Pod fenced-writer
+        10 s: delete Pod reader
+        10 s: delete Pod scratch-writer
+        10 s: delete Pod web1
+        25 s: delete Pod hasty-writer
+        305 s: delete Pod job
+        305 s: delete Pod nfs-writer
+        305 s: delete Pod writer
+    "#]]
+    .assert_eq(&evictions(&mut cluster, &["n1"], 310));
+}
+
+#[test]
 fn lost_nodes_are_evicted_one_by_one() {
     let mut cluster = cluster(5);
     expect![[r#"

@@ -15,7 +15,8 @@ use xebec_volume_records::volume_move::MOVE_TO;
 use xebec_volume_rules::volume_group::{find_node_obstacle, find_pod_obstacle};
 
 use super::{VolumeFacts, volumes_of_pod};
-use crate::nodes::node_health::is_heard;
+use crate::nodes::node_health::{is_heard, is_out_of_service};
+use crate::nodes::taint_eviction::patience::delays_failover;
 use crate::resources::NODES;
 
 /// Why the other copy takes over. Each has a clause for people.
@@ -38,7 +39,9 @@ pub(super) fn find_cause_to_hand_over(facts: &VolumeFacts<'_>) -> Option<Handove
     }
     let companions = find_companions(facts);
     if facts.is_away(primary, facts.view.settings().eviction_timeout) {
-        let can_start = are_replaced(facts, primary) && find_obstacle(facts, peer, &companions).is_none();
+        let can_start = are_replaced(facts, primary)
+            && !are_waited_for(facts, primary)
+            && find_obstacle(facts, peer, &companions).is_none();
         return can_start.then(|| HandoverCause::Failure(format!("node {primary} is lost")));
     }
     // The volumes of a pod that moves arrive one after the other.
@@ -82,6 +85,12 @@ fn find_planned_cause(facts: &VolumeFacts<'_>, companions: &[Object]) -> Option<
 
 fn are_replaced(facts: &VolumeFacts<'_>, node: &str) -> bool {
     facts.pods_on(node).all(|pod| pod.controller_uid().is_some() || pod.is_terminating())
+}
+
+fn are_waited_for(facts: &VolumeFacts<'_>, name: &str) -> bool {
+    let Some(node) = facts.view.get(NODES, "", name) else { return false };
+    !is_out_of_service(&node)
+        && facts.pods_on(name).any(|pod| delays_failover(facts.view, pod, &node, facts.now))
 }
 
 fn has_stopped(pod: &Object) -> bool {

@@ -109,6 +109,20 @@ fn a_volume_stays_on_a_lost_node_unless_its_pod_can_start_on_a_current_copy() {
 }
 
 #[test]
+fn a_failover_waits_for_a_written_toleration() {
+    let mut cluster = cluster_with_pod(&["a", "b"]);
+    commit(&mut cluster, ["Current", "Current"]);
+    let toleration =
+        json!([{"key": "node.kubernetes.io/unreachable", "operator": "Exists", "tolerationSeconds": 60}]);
+    cluster.edit_unchecked(PODS, "default", "db", |pod| pod.set(&["spec", "tolerations"], toleration));
+    pass_time(&mut cluster, 6, &["n1"]);
+    cluster.run_controllers(&[&crate::nodes::node_lifecycle::NodeLifecycle]);
+    assert_eq!(pass_time(&mut cluster, 50, &["n1"]), "");
+    pass_time(&mut cluster, 20, &["n1"]);
+    assert_eq!(nodes(&cluster), "n2 n1");
+}
+
+#[test]
 fn a_cordon_waits_for_the_pod_and_a_failed_disk_does_not() {
     let mut cluster = cluster_with_pod(&["a", "b"]);
     commit(&mut cluster, ["Current", "Current"]);

@@ -1,9 +1,10 @@
 //! Simulates a scheduler and kubelets: binds pods, makes them ready immediately, and ends
 //! terminating ones. Nodes without heartbeats do nothing. Pods with an image named `broken` never
-//! become ready.
+//! become ready, as if it could not be pulled. A pod that is held back only reports that it is prepared.
 
 use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
+use xebec_messages::predecessor::{HoldStage, WAITING_REASON};
 use xebec_model::ConditionStatus::True;
 use xebec_model::pod;
 
@@ -53,6 +54,14 @@ impl TestCluster {
         let broken = pod.get(&["spec", "containers"]).is_some_and(|c| c.to_string().contains("broken"));
         if broken || pod::is_ready(pod) || pod::is_terminal(pod) {
             return false;
+        }
+        if let Some(stage) = HoldStage::find(pod) {
+            let statuses = json!([{"state": {"waiting": {"reason": WAITING_REASON}}}]);
+            if stage == HoldStage::Preparing {
+                let report = |pod: &mut Object| pod.set(&["status", "containerStatuses"], statuses);
+                self.edit_unchecked(PODS, pod.namespace(), pod.name(), report);
+            }
+            return stage == HoldStage::Preparing;
         }
         let now = self.now;
         let name = pod.name().to_owned();

@@ -2,6 +2,18 @@
 
 use super::RolloutBounds;
 use super::replica_sets::{ReplicaSetState, ReplicaSets};
+use crate::view::ClusterView;
+use crate::workloads::sole_writer;
+
+/// Ends the old pods that the new one waits for. It cannot become available beside them.
+pub(super) fn make_way_for_sole_writer(view: &dyn ClusterView, sets: &mut ReplicaSets) {
+    let Some(current) = &sets.current else { return };
+    for set in sets.old.iter_mut().filter(|set| set.replicas() > 0) {
+        if sole_writer::must_make_way(view, &set.object, &current.object) {
+            set.scale(0);
+        }
+    }
+}
 
 /// Scales the current ReplicaSet up and the old ones down until neither changes. The loop
 /// terminates: the current ReplicaSet only grows, up to `replicas`, and the old ones only shrink.

@@ -194,6 +194,26 @@ fn a_deleted_claim_goes_with_its_sleeping_deployment() {
 }
 
 #[test]
+fn a_pod_that_is_woken_waits_for_the_one_that_falls_asleep() {
+    let mut shop = SleepingShop::new("Deployment", json!({}));
+    shop.cluster.edit(DEPLOYMENTS, "shop", "web", |deployment| {
+        deployment.set(&["spec", "strategy"], json!({"type": "Recreate"}));
+        deployment.set(&["spec", "replicas"], 1);
+    });
+    assert!(shop.wait(66).starts_with("asleep, 1 pods"));
+    let old = shop.cluster.list(PODS, Some("shop")).remove(0);
+    shop.cluster.advance(5);
+    shop.cluster.reconcile(&Sleep, &shop.key);
+    shop.connect();
+    shop.cluster.run_controllers(&[&Sleep, &workloads::replica_set::ReplicaSet]);
+    let pods = shop.cluster.list(PODS, Some("shop"));
+    let new = pods.iter().find(|pod| pod.uid() != old.uid()).expect("a pod is woken");
+    assert_eq!(new.annotation("xebec.io/starts-after"), Some(old.name()));
+    shop.cluster.heartbeat_all_except(&[]);
+    assert_eq!(shop.wait(0), "awake, 1 pods, 1 endpoints, 1 ready in the status");
+}
+
+#[test]
 fn a_change_wakes_it() {
     for kind in ["Deployment", "StatefulSet"] {
         let mut shop = SleepingShop::asleep(kind);
