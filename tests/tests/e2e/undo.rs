@@ -83,10 +83,15 @@ fn empty_arguments_widen_no_command(masters: &Masters) {
 
 fn deleted_namespace_comes_back_after_a_question(masters: &Masters) {
     xctl(masters, "create namespace shop");
-    for object in ["deployment web --image web:1", "service nodeport web --tcp 80", "secret generic db"] {
+    for object in [
+        "deployment web --image web:1",
+        "service nodeport web --tcp 80",
+        "secret generic db --from-literal key=hunter",
+    ] {
         xctl(masters, &format!("create -n shop {object}"));
     }
-    let specs = || xctl(masters, "get deploy,svc -n shop -o jsonpath={.items[*].spec}");
+    let specs =
+        || xctl(masters, "get deploy,svc,secrets -n shop -o jsonpath={.items[*].spec}{.items[*].data}");
     let before = specs();
     let revision = xctl(masters, "get secret/db -n shop -o jsonpath={.metadata.resourceVersion}");
     xctl(masters, "delete namespace shop");
@@ -96,12 +101,19 @@ fn deleted_namespace_comes_back_after_a_question(masters: &Masters) {
         let mut terminal = Terminal::run(&undo, 40, 200);
         terminal.wait_for_text("[y/N]");
         let plan = terminal.screen();
-        assert!(
-            plan.contains("create namespace/shop") && plan.contains("secrets/db is not taken back"),
-            "{plan}"
-        );
+        assert!(plan.contains("create namespace/shop") && plan.contains("create secret/db"), "{plan}");
         terminal.type_text(answer);
         assert_eq!(terminal.wait_for_exit().success(), answer == "y\n", "{}", terminal.screen());
+    }
+    assert_eq!(specs(), before);
+    assert!(before.contains("aHVudGVy"), "{before}");
+
+    // Each master opens what another has sealed, and none has it in plain text in its history.
+    for (deleter, undoer) in [("m1", "m2"), ("m2", "m3"), ("m3", "m1")] {
+        masters.xctl_for(deleter).run(&["delete", "-n", "shop", "secret/db"]).expect("deleted");
+        masters.xctl_for(undoer).run(&["undo", "-n", "shop", "secret/db"]).expect("undone");
+        let history = masters.data_dir(undoer).join("state/history");
+        assert!(contains(&history, "(old value)") && !contains(&history, "aHVudGVy"));
     }
     assert_eq!(specs(), before);
 }

@@ -8,6 +8,7 @@ mod pauses;
 mod raw_devices;
 mod replacements;
 mod small_disks;
+mod undo;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -40,6 +41,7 @@ pub(crate) fn run_suite() -> ExitCode {
             backups::a_vanished_target_is_reported_until_it_returns,
             raw_devices::a_raw_device_moves_and_is_restored_away_from_its_lost_node,
             backups::a_tenant_sees_only_the_backups_of_the_own_namespace,
+            undo::an_undone_scale_gets_the_kept_folders_or_the_backups_or_waits,
         ],
     )
 }

@@ -29,7 +29,10 @@ struct SpecVersion {
 pub fn renew_preconditions(plan: &mut UndoPlan, newer: UndoPlan) -> Result<()> {
     let by_target: BTreeMap<_, _> = newer.steps.iter().map(|step| (&step.target, step)).collect();
     for step in plan.steps.iter().filter(|step| step.action == WriteAction::Update) {
-        if by_target.get(&step.target).is_none_or(|same| same.warnings != step.warnings) {
+        if by_target
+            .get(&step.target)
+            .is_none_or(|same| same.warnings != step.warnings || same.needed_claims != step.needed_claims)
+        {
             bail!(
                 "nothing was changed: {} or what it refers to has changed since the plan was made; try again",
                 object_reference(&step.target)
@@ -51,6 +54,22 @@ pub fn renew_preconditions(plan: &mut UndoPlan, newer: UndoPlan) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Refuses a step that depends on one of the `failed` steps.
+///
+/// # Errors
+/// Its namespace was not created, so one of that name is somebody else's. Or it would get an empty claim.
+pub fn check_needs(step: &UndoStep, failed: &[&UndoStep]) -> Result<()> {
+    let is_needed = |other: &ObjectName| match (other.group.as_str(), other.resource.as_str()) {
+        ("", "namespaces") => other.name == step.target.namespace,
+        ("", "persistentvolumeclaims") => step.needed_claims.contains(&other.name),
+        _ => false,
+    };
+    match failed.iter().find(|other| other.action == WriteAction::Create && is_needed(&other.target)) {
+        Some(other) => bail!("left out, because {} has not come back", object_reference(&other.target)),
+        None => Ok(()),
+    }
 }
 
 /// Sends the write of one step. It fails if the object has changed since the plan was made.

@@ -235,8 +235,14 @@ impl ViewedObject {
 async fn carry_out(session: &Session, request: &HistoryRequest, mut plan: UndoPlan) -> Result<String> {
     undo::renew_preconditions(&mut plan, session.plan_undo(request).await?)?;
     let mut errors = Vec::new();
+    let mut failed = Vec::new();
     for step in &plan.steps {
-        if let Err(error) = undo::execute(session, step).await {
+        let outcome = match undo::check_needs(step, &failed) {
+            Ok(()) => undo::execute(session, step).await,
+            refusal => refusal,
+        };
+        if let Err(error) = outcome {
+            failed.push(step);
             errors.push(format!("{}: {}", undo::object_reference(&step.target), format_error(&error)));
         }
     }

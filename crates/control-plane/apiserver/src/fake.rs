@@ -12,7 +12,7 @@ use xebec_history::{AppliedChange, HistoryIndex, HistoryPage, HistoryQuery, Hist
 use xebec_state::{ProposalId, State, Transaction, TransactionReply};
 
 use crate::clock::{Clock, IdGenerator};
-use crate::{ApiServer, ApiServerSettings, RequestContext, Store, StoreError, system_objects};
+use crate::{ApiServer, ApiServerSettings, RequestContext, SecretSeal, Store, StoreError, system_objects};
 
 /// An in-memory [`Store`]. It can lag behind the writes of other processes, as a follower does, and
 /// lose the results of proposals.
@@ -260,7 +260,9 @@ impl FakeApiServer {
         let store = Arc::new(MemoryStore::default());
         let clock = Arc::new(FixedClock::default());
         let ids = Arc::new(SequentialIds::default());
-        let settings = ApiServerSettings { clock: clock.clone(), ids, ..ApiServerSettings::default() };
+        let secret_seal = Some(SecretSeal::new(b"the key of a test"));
+        let settings =
+            ApiServerSettings { clock: clock.clone(), ids, secret_seal, ..ApiServerSettings::default() };
         let server = Arc::new(ApiServer::new(store.clone(), settings));
         let admin = RequestContext::internal("test");
         for object in system_objects::all() {

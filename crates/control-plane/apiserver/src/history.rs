@@ -6,8 +6,12 @@
 pub(crate) mod author;
 mod changes;
 mod claim_folders;
+mod deleted_claims;
+mod deleted_secrets;
+mod owned_secrets;
 mod past_objects;
 mod reader;
+mod secret_seal;
 mod undo_plan;
 
 use std::pin::pin;
@@ -18,6 +22,7 @@ use xebec_rpc::v1::HistoryRequest;
 
 use self::reader::HistoryReader;
 pub(crate) use self::reader::visit_records;
+pub use self::secret_seal::SecretSeal;
 use crate::{AccessRequest, ApiServer, RequestContext, long_work};
 
 /// The group in paths, the audit log and flow schemas. No role needs to name it.

@@ -105,6 +105,7 @@ pub use authentication::request_identity::IdentityObserver;
 pub use authentication::{node_key, node_lock, service_account};
 pub use authorizer::{AccessRequest, Authorizer, DecodedChange, DecodedObjects};
 pub use custom_kinds::ServedKinds;
+pub use history::SecretSeal;
 pub use outbound::{NodeDialer, Outbound};
 pub use pipeline::{AdmissionControl, Authentication, WebhookFailure};
 pub use prometheus_metrics::PrometheusMetrics;

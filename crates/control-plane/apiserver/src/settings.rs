@@ -14,12 +14,14 @@ use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
 use xebec_apimachinery::ip::DualStackCidr;
 use xebec_model::well_known::{DEFAULT_POD_CIDR, DEFAULT_SERVICE_CIDR};
+use xebec_state::State;
 
 use crate::PodSecurityDefaults;
 use crate::audit::AuditLog;
 use crate::authentication::login::{OidcProvider, TokenWebhook};
 use crate::authentication::service_account::TokenKeys;
 use crate::clock::{Clock, IdGenerator, RandomIds, SystemClock};
+use crate::history::SecretSeal;
 use crate::ingress_rules::IngressRules;
 use crate::store::MajorityContact;
 
@@ -51,6 +53,10 @@ pub struct ApiServerSettings {
     pub ids: Arc<dyn IdGenerator>,
     /// The keys that sign and verify ServiceAccount tokens, if they are known at start.
     pub token_keys: Option<TokenKeys>,
+    /// The key of the deleted Secrets in the history. Without it, none is kept.
+    pub secret_seal: Option<SecretSeal>,
+    /// Whether the cluster has this release's feature level, so that no master is of the previous release.
+    pub is_upgraded: fn(&State) -> bool,
     /// The OpenID provider whose tokens log in.
     pub oidc: Option<OidcProvider>,
     /// The webhook that authenticates all other foreign tokens.
@@ -115,6 +121,8 @@ impl Default for ApiServerSettings {
             clock: Arc::new(SystemClock),
             ids: Arc::new(RandomIds),
             token_keys: None,
+            secret_seal: None,
+            is_upgraded: |_| true,
             oidc: None,
             token_webhook: None,
             audit_log: None,

@@ -31,7 +31,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_apiserver::clock::{Clock, SystemClock};
 use xebec_apiserver::store::MajorityContact;
-use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext};
+use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext, SecretSeal};
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_raft::{EncryptionPlan, FeatureLevel, RaftNode};
 
@@ -228,7 +228,7 @@ async fn start(
     let configured = std::mem::replace(&mut config.cluster, settings);
     node.set_quota(parse_setting(config.cluster.store_quota())?);
     node.set_history_limits(parse_setting(config.cluster.history_limits())?).await;
-    let api = create_api_server(&config, &node, &keys, &stop, access)?;
+    let api = create_api_server(&config, &node, &keys, &sealing_key, &stop, access)?;
     api.aggregator().set_front_proxy(issue_front_proxy(&keys)?);
     let (address_changes, addresses) = watch::channel(FurtherAddresses::find(&config));
     // The renewal below replaces what tells this.
@@ -354,6 +354,7 @@ fn create_api_server(
     config: &MasterConfig,
     node: &Arc<RaftNode>,
     keys: &ClusterKeys,
+    sealing_key: &[u8],
     stop: &CancellationToken,
     access: ApiServerSettings,
 ) -> Result<Arc<ApiServer>, MasterError> {
@@ -367,6 +368,8 @@ fn create_api_server(
         serves_metrics: !config.cluster.disabled_parts().contains(&BuiltInPart::Metrics),
         ingress_rules: Some(Arc::new(BuiltInIngressRules::default())),
         token_keys: Some(keys.token_keys()?),
+        secret_seal: Some(SecretSeal::new(sealing_key)),
+        is_upgraded: |state| FeatureLevel::from_state(state) >= FeatureLevel::SUPPORTED,
         shutdown: stop.clone(),
         ..access
     };

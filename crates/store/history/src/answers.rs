@@ -1,5 +1,7 @@
 //! What the API says about the history. REST and gRPC send the same JSON.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -37,9 +39,28 @@ pub struct UndoPlan {
     pub steps: Vec<UndoStep>,
     /// What the plan does not take back.
     pub notes: Vec<String>,
+    /// The writes that would run finished Jobs and pods again. They are no part of the plan.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub finished: Vec<FinishedWork>,
+}
+
+/// A Job or a pod that a plan leaves out.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct FinishedWork {
+    /// The plan's note about it.
+    pub note: String,
+    /// The write that runs it again.
+    pub step: UndoStep,
 }
 
 impl UndoPlan {
+    /// Makes the finished Jobs and pods the last steps.
+    pub fn run_finished(&mut self) {
+        let explained = BTreeSet::from_iter(self.finished.iter().map(|work| &work.note));
+        self.notes.retain(|note| !explained.contains(note));
+        self.steps.extend(self.finished.drain(..).map(|work| work.step));
+    }
+
     /// A sentence that counts the steps with a security warning, if there are any among several.
     #[must_use]
     pub fn security_summary(&self) -> Option<String> {
@@ -187,6 +208,9 @@ pub struct UndoStep {
     /// How the write may allow more than is allowed now, such as by lifting a quota.
     #[serde(rename = "securityWarning", skip_serializing_if = "Option::is_none")]
     pub security_warning: Option<String>,
+    /// The claims that earlier steps must have created. Otherwise this write leads to empty ones.
+    #[serde(rename = "neededClaims", default, skip_serializing_if = "Vec::is_empty")]
+    pub needed_claims: Vec<String>,
 }
 
 /// Serializes an object for an answer. As text, it takes far less memory than as a tree.

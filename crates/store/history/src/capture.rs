@@ -4,11 +4,14 @@
 //! [`AppliedChange::into_records`], runs on another thread.
 
 use bytes::Bytes;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::{DELETION_TIMESTAMP, FINALIZERS, GENERATION, MANAGED_FIELDS, UID};
-use xebec_model::pod;
+use xebec_model::{persistent_volume, persistent_volume_claim, pod};
 use xebec_state::{ChangeAuthor, Key, Operation, State, Transaction, json_scan};
+use xebec_volume_records::volume_backup::BackupStatus;
 
-use crate::record::{HistoryRecord, NAMESPACES, RecordScope, SECRETS};
+use crate::record::{CLAIMS, HistoryRecord, NAMESPACES, RecordScope, SECRETS, VOLUMES};
+use crate::run_state::{RUN_ONCE, RunState};
 use crate::secret_values;
 
 /// The memory of a change beside its objects.
@@ -21,6 +24,8 @@ pub struct AppliedChange {
     author: ChangeAuthor,
     key: Key,
     stored_namespace: Option<Bytes>,
+    /// The volume that a claim names.
+    stored_volume: Option<Bytes>,
     before: Option<Bytes>,
     after: Option<Bytes>,
 }
@@ -45,14 +50,28 @@ impl AppliedChange {
             NAMESPACES => before.clone().or_else(|| after.clone()),
             _ => stored_namespace(state, &key.namespace).cloned(),
         };
+        let stored_volume = match (&*key.resource, &before) {
+            (CLAIMS, Some(claim)) => stored_volume(state, claim).cloned(),
+            _ => None,
+        };
         let revision = state.revision() + 1;
-        Some(Self { revision, scope: RecordScope::Change, author, key, stored_namespace, before, after })
+        Some(Self {
+            revision,
+            scope: RecordScope::Change,
+            author,
+            key,
+            stored_namespace,
+            stored_volume,
+            before,
+            after,
+        })
     }
 
     /// The memory that it holds.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        OVERHEAD_BYTES + self.before.iter().chain(&self.after).map(Bytes::len).sum::<usize>()
+        let objects = [&self.before, &self.after, &self.stored_volume].into_iter().flatten();
+        OVERHEAD_BYTES + self.author.sealed_secret.len() + objects.map(Bytes::len).sum::<usize>()
     }
 
     /// Frees the objects. The record will be a gap.
@@ -60,6 +79,8 @@ impl AppliedChange {
         self.scope = RecordScope::Object;
         self.before = None;
         self.after = None;
+        self.stored_volume = None;
+        self.author.sealed_secret = Bytes::new();
     }
 
     /// Turns changes into records. A change gets none if it touches only the status or the finalizers, or an object
@@ -78,8 +99,8 @@ impl AppliedChange {
     }
 
     fn into_record(self, namespace_uid: &str) -> Option<HistoryRecord> {
-        let Self { revision, scope, author, key, before, after, .. } = self;
-        let mut before = before.as_deref().map(remembered_form);
+        let Self { revision, scope, author, key, before: stored, after, stored_volume, .. } = self;
+        let mut before = stored.as_deref().map(remembered_form);
         let mut after = after.as_deref().map(remembered_form);
         // The write that sets `deletionTimestamp` is recorded as the deletion. Later writes only carry it out.
         if before.as_deref().is_some_and(is_terminating) {
@@ -92,6 +113,14 @@ impl AppliedChange {
         if *key.resource == *SECRETS {
             secret_values::hide(&mut before, &mut after);
         }
+        let deleted = if after.is_none() { stored.as_deref() } else { None };
+        let run_state = match deleted {
+            Some(json) if RUN_ONCE.contains(&&*key.resource) => {
+                RunState::from_object(&Object::from_json_lossy(json))
+            }
+            _ => RunState::Unknown,
+        };
+        let last_backup = deleted.zip(stored_volume).and_then(|(claim, volume)| last_backup(claim, &volume));
         Some(HistoryRecord {
             revision,
             scope: scope.into(),
@@ -102,6 +131,8 @@ impl AppliedChange {
             name: key.name.to_string(),
             before,
             after,
+            run_state: run_state.into(),
+            last_backup: last_backup.unwrap_or_default(),
         })
     }
 }
@@ -120,6 +151,21 @@ pub fn namespace_uid<'a>(state: &'a State, name: &str) -> Option<&'a str> {
 
 fn stored_namespace<'a>(state: &'a State, name: &str) -> Option<&'a Bytes> {
     state.find(NAMESPACES, ("", name)).map(|(.., entry)| &entry.value)
+}
+
+fn stored_volume<'a>(state: &'a State, claim: &[u8]) -> Option<&'a Bytes> {
+    let name =
+        json_scan::plain_text(claim, persistent_volume_claim::spec::VOLUME_NAME.path().iter().copied())?;
+    state.find(VOLUMES, ("", name)).map(|(.., entry)| &entry.value)
+}
+
+/// Any user can name a volume in a claim, so the volume must name the claim too.
+fn last_backup(claim: &[u8], volume: &[u8]) -> Option<String> {
+    let volume = Object::from_json_lossy(volume);
+    if uid(claim) != Some(persistent_volume::spec::claim_ref::UID.get(&volume)) {
+        return None;
+    }
+    Some(BackupStatus::from_volume(&volume).last?.id)
 }
 
 pub(crate) fn uid(object: &[u8]) -> Option<&str> {

@@ -21,6 +21,7 @@ pub struct IndexEntry<L> {
     /// The revision of the record.
     pub revision: u64,
     pub(crate) scope: RecordScope,
+    has_sealed_secret: bool,
     pub(crate) time_ms: i64,
     pub(crate) resource: u64,
     pub(crate) namespace: u64,
@@ -71,6 +72,7 @@ impl<L> HistoryIndex<L> {
         IndexEntry {
             revision: record.revision,
             scope: record.scope(),
+            has_sealed_secret: !record.author.sealed_secret.is_empty(),
             time_ms: record.author.time_ms,
             resource: self.hash(&record.resource),
             namespace: self.hash(&record.namespace),
@@ -91,6 +93,19 @@ impl<L> HistoryIndex<L> {
             let mut previous = None;
             self.retain(|entry| previous.replace(entry.id()) != Some(entry.id()));
         }
+    }
+
+    /// Puts an entry in the place of the one for the same record.
+    pub fn replace(&mut self, entry: IndexEntry<L>) {
+        if let Ok(position) = self.entries.binary_search_by_key(&entry.id(), IndexEntry::id) {
+            self.charged_bytes += entry.charged_bytes();
+            self.charged_bytes -= std::mem::replace(&mut self.entries[position], entry).charged_bytes();
+        }
+    }
+
+    /// The entries of the records from before `time_ms` that have a sealed Secret.
+    pub fn sealed_before(&self, time_ms: i64) -> impl Iterator<Item = &IndexEntry<L>> {
+        self.entries.iter().filter(move |entry| entry.has_sealed_secret && entry.time_ms < time_ms)
     }
 
     /// Removes the entries that `keep` refuses.

@@ -4,10 +4,15 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use xebec_state::{ChangeAuthor, Key};
 
+use crate::query::Moment;
+use crate::run_state::RunState;
+
 /// The storage name of Namespaces.
 pub const NAMESPACES: &str = "namespaces";
 /// The storage name of Secrets.
 pub const SECRETS: &str = "secrets";
+pub(crate) const CLAIMS: &str = "persistentvolumeclaims";
+pub(crate) const VOLUMES: &str = "persistentvolumes";
 
 /// What a record is about. All but the first are gaps, which say that changes up to the record's revision may be
 /// missing.
@@ -53,6 +58,12 @@ pub struct HistoryRecord {
     /// The same afterwards, unless the change deleted it.
     #[prost(bytes = "bytes", optional, tag = "9")]
     pub after: Option<Bytes>,
+    /// For the deletion of a Job or a pod: a [`RunState`].
+    #[prost(enumeration = "RunState", tag = "10")]
+    pub run_state: i32,
+    /// For the deletion of a claim: the ID of its volume's newest backup, if it has one.
+    #[prost(string, tag = "11")]
+    pub last_backup: String,
 }
 
 impl HistoryRecord {
@@ -60,7 +71,14 @@ impl HistoryRecord {
     #[must_use]
     pub fn into_gap(self, scope: RecordScope, time_ms: i64) -> Self {
         let author = ChangeAuthor { time_ms, ..ChangeAuthor::default() };
-        let gap = Self { scope: scope.into(), author, before: None, after: None, ..self };
+        let gap = Self {
+            scope: scope.into(),
+            author,
+            before: None,
+            after: None,
+            last_backup: String::new(),
+            ..self
+        };
         match scope {
             RecordScope::Change | RecordScope::Object => gap,
             RecordScope::Namespace => Self { resource: String::new(), name: String::new(), ..gap },
@@ -79,6 +97,15 @@ impl HistoryRecord {
     #[must_use]
     pub fn key(&self) -> Key {
         Key::new(&self.resource, if self.resource == NAMESPACES { "" } else { &self.namespace }, &self.name)
+    }
+
+    /// Whether the change came after a moment.
+    #[must_use]
+    pub fn is_after(&self, moment: Moment) -> bool {
+        match moment {
+            Moment::Time(time) => self.author.time_ms > time.as_millisecond(),
+            Moment::Revision(revision) => self.revision > revision,
+        }
     }
 
     /// The time of the change, by the clock of the master that took the request.

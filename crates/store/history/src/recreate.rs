@@ -1,18 +1,19 @@
 //! Prepares a deleted object for being created again, and says what that does or does not bring back.
 
+use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::{ANNOTATIONS, OWNER_REFERENCES};
 use xebec_model::storage::{SELECTED_NODE, is_ephemeral_claim};
-use xebec_model::{persistent_volume, persistent_volume_claim, pod};
-use xebec_state::State;
-use xebec_volume_records::local_path::EARLIER_CLAIM;
+use xebec_model::{persistent_volume, persistent_volume_claim, pod, secret};
+use xebec_state::{Key, State};
+use xebec_volume_records::local_path::{EARLIER_BACKUP, EARLIER_CLAIM, NO_BACKUP};
 use xebec_volume_records::volume_restore::source_backup;
 
-use crate::record::NAMESPACES;
+use crate::capture::namespace_uid;
+use crate::deletions::Deletion;
+use crate::record::{CLAIMS, NAMESPACES, VOLUMES};
 use crate::without_server_fields;
 
-pub(crate) const CLAIMS: &str = "persistentvolumeclaims";
-pub(crate) const VOLUMES: &str = "persistentvolumes";
 pub(crate) const DEFINITIONS: &str = "apiextensions.k8s.io/customresourcedefinitions";
 
 /// The annotations by which controllers bind a claim.
@@ -28,10 +29,32 @@ pub struct ClaimFolder {
     pub is_confirmed: bool,
 }
 
-/// Whether a controller makes up for the deletion of this object. It can create a claim again, but not its data.
+/// What is left of a deleted object, beside its last form.
+pub struct Remains<'a> {
+    /// What its records say.
+    pub deletion: Option<&'a Deletion>,
+    /// The kept folder of a claim.
+    pub folder: Option<&'a ClaimFolder>,
+    /// The ID of a claim's newest backup.
+    pub backup: Option<&'a str>,
+    /// See [`crate::sealed_secrets::sealed_since`].
+    pub sealed_since: Timestamp,
+}
+
+impl Remains<'_> {
+    /// Whether the object was in another namespace than the one that has this name now, if any does.
+    pub(crate) fn is_from_earlier_namespace(&self, state: &State, key: &Key) -> bool {
+        self.deletion.is_some_and(|it| namespace_uid(state, &key.namespace) != Some(&it.namespace_uid))
+    }
+}
+
+/// Whether a controller makes up for the deletion of this object. It can create a claim or a Secret again, but
+/// not its data, or the key that it once generated.
 #[must_use]
 pub fn is_replaced_by_controller(deleted: &Object) -> bool {
-    let has_data = deleted.kind() == persistent_volume_claim::KIND.name && !is_ephemeral_claim(deleted);
+    let is_lasting_claim =
+        deleted.kind() == persistent_volume_claim::KIND.name && !is_ephemeral_claim(deleted);
+    let has_data = is_lasting_claim || (deleted.api_version(), deleted.kind()) == ("v1", secret::KIND.name);
     deleted.controller_uid().is_some() && !has_data
 }
 
@@ -47,11 +70,11 @@ pub(crate) fn prepare(
     state: &State,
     resource: &str,
     deleted: &Object,
-    folder: Option<&ClaimFolder>,
+    remains: &Remains<'_>,
 ) -> (Object, Vec<String>) {
     let mut object = without_server_fields(deleted);
     let warning = match resource {
-        CLAIMS => rebind_claim(state, &mut object, data_owner_uid(deleted), folder),
+        CLAIMS => rebind_claim(state, &mut object, data_owner_uid(deleted), remains),
         "pods" => {
             pod::spec::NODE_NAME.remove(&mut object);
             pod::spec::EPHEMERAL_CONTAINERS.remove(&mut object);
@@ -69,7 +92,6 @@ pub(crate) fn prepare(
         }
         "serviceaccounts" => Some("its earlier tokens stay invalid".to_owned()),
         "batch/jobs" => Some("it runs again".to_owned()),
-        "apps/statefulsets" => Some("its pods find their data only if their claims exist".to_owned()),
         _ => None,
     };
     // Remove its owners. If one is gone, the garbage collector would delete the object again.
@@ -81,12 +103,13 @@ fn rebind_claim(
     state: &State,
     claim: &mut Object,
     data_owner: Option<&str>,
-    folder: Option<&ClaimFolder>,
+    remains: &Remains<'_>,
 ) -> Option<String> {
     let keys: Vec<String> = claim.annotations().map(|(key, _)| key.to_owned()).collect();
     for key in keys.iter().filter(|key| BINDING_PREFIXES.iter().any(|prefix| key.starts_with(prefix))) {
         ANNOTATIONS.remove_key(claim, key);
     }
+    ANNOTATIONS.remove_key(claim, EARLIER_BACKUP);
     let data_owner = data_owner?;
     ANNOTATIONS.insert(claim, EARLIER_CLAIM, data_owner);
     let volume = persistent_volume_claim::spec::VOLUME_NAME.get(claim).to_owned();
@@ -101,12 +124,8 @@ fn rebind_claim(
         });
     }
     persistent_volume_claim::spec::VOLUME_NAME.remove(claim);
-    let Some(ClaimFolder { node, is_confirmed }) = folder else {
-        ANNOTATIONS.remove_key(claim, EARLIER_CLAIM);
-        return Some(match source_backup(claim) {
-            Some(backup) => format!("its data does not come back: it is filled from backup {backup:?} again"),
-            None => "its data does not come back: it gets a new, empty volume".to_owned(),
-        });
+    let Some(ClaimFolder { node, is_confirmed }) = remains.folder else {
+        return Some(fill_or_hold(claim, remains.backup));
     };
     ANNOTATIONS.insert(claim, SELECTED_NODE, node.as_str());
     Some(if *is_confirmed {
@@ -116,4 +135,30 @@ fn rebind_claim(
             "node {node} does not answer: its data comes back if that has kept it, and its pods wait until then"
         )
     })
+}
+
+/// For a claim whose data no node has kept. Returns the warning.
+fn fill_or_hold(claim: &mut Object, newest_backup: Option<&str>) -> String {
+    let (backup, warning) = match (newest_backup, source_backup(claim)) {
+        (Some(id), _) => (
+            id,
+            format!(
+                "its folder is gone: it is filled from its newest backup {id:.8}, and lacks later writes"
+            ),
+        ),
+        (None, Some(source)) => {
+            (source, format!("its data does not come back: it is filled from backup {source:?} again"))
+        }
+        (None, None) => {
+            let command =
+                format!("xctl annotate -n {} pvc/{} {EARLIER_CLAIM}-", claim.namespace(), claim.name());
+            let warning = format!(
+                "its data does not come back, and no backup is known: its pods wait until `{command}` starts it empty"
+            );
+            (NO_BACKUP, warning)
+        }
+    };
+    let backup = backup.to_owned();
+    ANNOTATIONS.insert(claim, EARLIER_BACKUP, backup);
+    warning
 }

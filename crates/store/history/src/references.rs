@@ -16,7 +16,7 @@ use xebec_model::{ObjectReference, persistent_volume};
 use xebec_state::{Key, State};
 
 use crate::capture::{is_terminating, uid};
-use crate::recreate::CLAIMS;
+use crate::record::CLAIMS;
 
 /// Where the objects of a kind are stored.
 pub struct KindStorage {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::field::{Field, FieldType, Map};
-use xebec_model::object::metadata::{ANNOTATIONS, LABELS};
+use xebec_model::object::metadata::{ANNOTATIONS, LABELS, OWNER_REFERENCES};
 use xebec_model::secret;
 
 /// Replaces both versions with ones that hold no value.
@@ -25,6 +25,10 @@ fn without_values(own: &Object, other: Option<&Object>, mark: &str) -> Bytes {
     let mut hidden = Object::from_typed(&json!({
         "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "immutable": secret::IMMUTABLE.get(own),
     }));
+    secret::TYPE.copy(own, &mut hidden);
+    if other.is_none() {
+        OWNER_REFERENCES.copy(own, &mut hidden);
+    }
     mark_changed_keys(secret::DATA, own, other, mark, &mut hidden);
     mark_changed_keys(ANNOTATIONS, own, other, mark, &mut hidden);
     mark_changed_keys(LABELS, own, other, mark, &mut hidden);

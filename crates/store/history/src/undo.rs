@@ -13,22 +13,26 @@ use xebec_json::{Map, Value};
 use xebec_model::object::metadata::{
     CREATION_TIMESTAMP, FINALIZERS, GENERATION, MANAGED_FIELDS, OWNER_REFERENCES, RESOURCE_VERSION, UID,
 };
-use xebec_model::{owner_reference, persistent_volume, pod, service, stateful_set};
+use xebec_model::{cron_job, owner_reference, persistent_volume, pod, service, stateful_set};
 use xebec_state::{Key, State, json_scan};
 
 use crate::answers::{ObjectDiff, ObjectName, UndoStep, WriteAction, embed};
+use crate::capture::namespace_uid;
+use crate::claim_users::STATEFUL_SETS;
 use crate::diff::compare;
 use crate::protections::describe_loosening;
-use crate::record::{HistoryRecord, NAMESPACES, SECRETS};
-use crate::recreate::{self, CLAIMS, ClaimFolder, DEFINITIONS, VOLUMES, is_replaced_by_controller};
+use crate::record::{CLAIMS, HistoryRecord, NAMESPACES, SECRETS, VOLUMES};
+use crate::recreate::{self, DEFINITIONS, Remains, is_replaced_by_controller};
 use crate::references::ReferenceTargets;
+use crate::run_state::{RUN_ONCE, RunState};
+use crate::sealed_secrets;
 
 /// The resources that an undo never deletes, because the history could not bring their content back.
 const NEVER_DELETED: [&str; 5] = [NAMESPACES, CLAIMS, VOLUMES, DEFINITIONS, "nodes"];
 /// The resources whose spec is immutable. No update turns such an object into an earlier one of the same name.
 const IMMUTABLE: [&str; 3] = ["pods", "batch/jobs", VOLUMES];
 /// The resources that an undo writes first, in this order. Workloads need them, or must not run without them.
-const FIRST_RESOURCES: [&str; 10] = [
+const FIRST_RESOURCES: [&str; 11] = [
     NAMESPACES,
     "networking.k8s.io/networkpolicies",
     "resourcequotas",
@@ -37,6 +41,7 @@ const FIRST_RESOURCES: [&str; 10] = [
     "rbac.authorization.k8s.io/roles",
     "rbac.authorization.k8s.io/rolebindings",
     "configmaps",
+    SECRETS,
     CLAIMS,
     "services",
 ];
@@ -48,6 +53,8 @@ pub enum UndoDecision {
     Unchanged,
     /// This write brings it back.
     Write(Box<UndoStep>),
+    /// This write would run finished work again. The text follows the object's name.
+    Finished(Box<UndoStep>, String),
     /// No write can bring it back. The text follows the object's name.
     Refused(&'static str),
 }
@@ -96,27 +103,23 @@ pub fn decide(
     key: &Key,
     present: Option<Object>,
     wanted: Option<Object>,
-    folder: Option<&ClaimFolder>,
+    remains: &Remains<'_>,
 ) -> UndoDecision {
-    let security_warning =
-        describe_loosening(&key.resource, present.as_ref(), wanted.as_ref()).map(str::to_owned);
+    let loosening = describe_loosening(&key.resource, present.as_ref(), wanted.as_ref());
     let write = |action, object: Object, diff, warnings| {
-        let target = ObjectName::new(key, object.kind());
+        let step = new_step(key, action, &object, warnings);
         UndoDecision::Write(Box::new(UndoStep {
-            action,
-            target,
-            object: embed(&object),
             diff,
-            warnings,
-            security_warning,
+            security_warning: loosening.map(str::to_owned),
+            ..step
         }))
     };
     let is_terminating = present.as_ref().is_some_and(Object::is_terminating);
     let present = if is_terminating { None } else { present };
     match (present, wanted) {
         (None, None) => UndoDecision::Unchanged,
-        _ if *key.resource == *SECRETS => {
-            UndoDecision::Refused("is not taken back: the history keeps no values of Secrets")
+        (present, wanted) if *key.resource == *SECRETS && !is_terminating => {
+            decide_secret(targets.state, key, present.as_ref(), wanted.as_ref(), remains)
         }
         (None, Some(object)) | (Some(object), None) if is_replaced_by_controller(&object) => {
             UndoDecision::Refused("belongs to a controller: take the change of its owner back")
@@ -126,9 +129,16 @@ pub fn decide(
             UndoDecision::Refused("comes back when its host joins again")
         }
         (None, Some(wanted)) => {
-            let (mut object, mut warnings) = recreate::prepare(targets.state, &key.resource, &wanted, folder);
+            let (mut object, mut warnings) =
+                recreate::prepare(targets.state, &key.resource, &wanted, remains);
             warnings.extend(targets.remove_dangling(&Object::default(), &mut object));
-            write(WriteAction::Create, object, ObjectDiff::default(), warnings)
+            match describe_finished(targets.state, key, remains) {
+                Some(note) => UndoDecision::Finished(
+                    Box::new(new_step(key, WriteAction::Create, &object, warnings)),
+                    note,
+                ),
+                None => write(WriteAction::Create, object, ObjectDiff::default(), warnings),
+            }
         }
         (Some(_), None) if NEVER_DELETED.contains(&&*key.resource) => {
             UndoDecision::Refused("is newer, but stays: its content could not be brought back")
@@ -167,6 +177,65 @@ pub fn decide(
     }
 }
 
+fn new_step(key: &Key, action: WriteAction, object: &Object, warnings: Vec<String>) -> UndoStep {
+    UndoStep {
+        action,
+        target: ObjectName::new(key, object.kind()),
+        object: embed(object),
+        diff: ObjectDiff::default(),
+        warnings,
+        security_warning: None,
+        needed_claims: Vec::new(),
+    }
+}
+
+/// Why a deleted Job or pod stays away, and how to get it. `None` if it comes back.
+fn describe_finished(state: &State, key: &Key, remains: &Remains<'_>) -> Option<String> {
+    if !RUN_ONCE.contains(&&*key.resource) {
+        return None;
+    }
+    let reason = remains.deletion.map_or(RunState::Unknown, |it| it.run_state).reason_to_stay_away()?;
+    let plural = key.resource.trim_start_matches("batch/");
+    let earlier = if remains.is_from_earlier_namespace(state, key) { " --earlier-namespaces" } else { "" };
+    let command = format!("xctl undo -n {} {plural}/{}{earlier} --run-finished", key.namespace, key.name);
+    Some(format!("stays away: {reason}, and could overwrite newer data; `{command}` runs it again"))
+}
+
+/// Only a deletion is taken back. `present` has its values and `wanted` may have some, so neither gets into a step.
+fn decide_secret(
+    state: &State,
+    key: &Key,
+    present: Option<&Object>,
+    wanted: Option<&Object>,
+    remains: &Remains<'_>,
+) -> UndoDecision {
+    let wanted = match (present, wanted) {
+        (_, None) => return UndoDecision::Refused("is newer, but stays: data may be encrypted with it"),
+        (Some(present), Some(wanted)) if present.uid() == wanted.uid() => {
+            return UndoDecision::Refused(
+                "is not changed back: the history has only the values of deleted Secrets",
+            );
+        }
+        (Some(_), Some(_)) => {
+            return UndoDecision::Refused(
+                "was made anew: if it lacks the earlier one's values, delete it, and undo to before the first deletion",
+            );
+        }
+        (None, Some(wanted)) => wanted,
+    };
+    let planned =
+        remains.deletion.and_then(|it| sealed_secrets::plan_return(wanted, it, remains.sealed_since));
+    let Some((stand_in, warnings)) = planned else {
+        return UndoDecision::Refused("does not come back: its values are no longer kept; create it again");
+    };
+    let mut step = new_step(key, WriteAction::Create, &stand_in, warnings);
+    if namespace_uid(state, &key.namespace).is_some() && remains.is_from_earlier_namespace(state, key) {
+        step.security_warning =
+            Some("the users of the present namespace get a Secret of an earlier one".to_owned());
+    }
+    UndoDecision::Write(Box::new(step))
+}
+
 fn danger_to_data(resource: &str, present: &Object, wanted: &Object) -> Option<&'static str> {
     match resource {
         VOLUMES => {
@@ -174,7 +243,11 @@ fn danger_to_data(resource: &str, present: &Object, wanted: &Object) -> Option<&
                 |volume| persistent_volume::spec::PERSISTENT_VOLUME_RECLAIM_POLICY.text(volume) == "Delete";
             (deletes(wanted) && !deletes(present)).then_some("its data is deleted once it has no claim")
         }
-        "apps/statefulsets" => {
+        "batch/cronjobs" => {
+            let resumes = cron_job::spec::SUSPEND.get(present) && !cron_job::spec::SUSPEND.get(wanted);
+            resumes.then_some("if it has missed a run while it was suspended, that starts at once")
+        }
+        STATEFUL_SETS => {
             let deletes = stateful_set::spec::persistent_volume_claim_retention_policy::WHEN_SCALED
                 .text(wanted)
                 == "Delete";

@@ -16,10 +16,47 @@ pub const RANCHER_PROVISIONER: &str = "rancher.io/local-path";
 pub const LOCAL_PATH_NODE: &str = "xebec.io/local-path-node";
 /// The annotation of a claim, and then of its volume, with the uid of the deleted claim whose data it gets.
 pub const EARLIER_CLAIM: &str = "xebec.io/earlier-claim";
+/// The annotation of a claim with an [`EARLIER_CLAIM`] whose folder is gone, see [`EarlierData`].
+pub const EARLIER_BACKUP: &str = "xebec.io/earlier-backup";
+/// The value of [`EARLIER_BACKUP`] if no backup is known.
+pub const NO_BACKUP: &str = "none";
+/// The annotation of a Node with the hours for which it keeps the folder of a deleted claim.
+pub const KEPT_HOURS: &str = "xebec.io/deleted-volume-hours";
+/// The hours of a Node without [`KEPT_HOURS`].
+pub const DEFAULT_KEPT_HOURS: u16 = 24;
 /// The annotation of a local-path volume that says with `false` that its folder goes at once with its claim.
 pub const KEEP_AFTER_DELETION: &str = "xebec.io/keep-after-deletion";
 
 const MAX_LABEL_BYTES: usize = 63;
+
+/// Where the data of a deleted claim is, for the claim that an undo has made of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EarlierData<'a> {
+    /// In the folder that a node has kept, or in a retained volume.
+    Kept,
+    /// In the backup with this ID, or the newest one of the claim with this name.
+    Backup(&'a str),
+    /// Nowhere. The claim gets no volume until a user names a backup, or removes [`EARLIER_CLAIM`].
+    Lost,
+}
+
+impl<'a> EarlierData<'a> {
+    /// What the annotations of a claim say. [`EARLIER_BACKUP`] stays when the claim is bound.
+    #[must_use]
+    pub fn from_claim(claim: &'a Object) -> Option<Self> {
+        match claim.annotation(EARLIER_BACKUP) {
+            None => claim.annotation(EARLIER_CLAIM).and(Some(Self::Kept)),
+            Some("" | NO_BACKUP) => Some(Self::Lost),
+            Some(backup) => Some(Self::Backup(backup)),
+        }
+    }
+
+    /// The data that a claim still waits for.
+    #[must_use]
+    pub fn find_awaited(claim: &'a Object) -> Option<Self> {
+        claim.annotation(EARLIER_CLAIM).and(Self::from_claim(claim))
+    }
+}
 
 /// The value of [`LOCAL_PATH_NODE`] for a node: its name, or a hash of a name that is too long for a label.
 /// No node has a `_` in its name.

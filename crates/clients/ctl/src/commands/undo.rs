@@ -4,7 +4,7 @@ use std::io;
 
 use anyhow::{Result, ensure};
 use clap::Args;
-use xebec_ctl_core::undo::{execute, object_reference, renew_preconditions};
+use xebec_ctl_core::undo::{check_needs, execute, object_reference, renew_preconditions};
 use xebec_history::answers::{UndoPlan, UndoStep, WriteAction};
 
 use crate::cli::dry_run::DryRunArgs;
@@ -20,6 +20,9 @@ pub(crate) struct UndoArgs {
     /// Take back all changes after this time, such as 10m, 14:02 or a revision (default: only the last one)
     #[arg(long, value_name = "TIME|REVISION")]
     to: Option<String>,
+    /// Also bring back Jobs and pods that had finished, which then run again
+    #[arg(long)]
+    run_finished: bool,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -36,6 +39,9 @@ pub(crate) async fn run(session: &Session, args: &UndoArgs, out: &mut Output) ->
         "name an object, or a time with --to: `xctl history` lists the changes"
     );
     let mut plan = session.plan_undo(&request).await?;
+    if args.run_finished {
+        plan.run_finished();
+    }
     ensure!(!is_named || plan.notes.is_empty(), "{}", plan.notes.join("; "));
     print_plan(&plan, out)?;
     if plan.steps.is_empty() {
@@ -56,21 +62,26 @@ pub(crate) async fn run(session: &Session, args: &UndoArgs, out: &mut Output) ->
         renew_preconditions(&mut plan, session.plan_undo(&request).await?)?;
     }
     let session = args.dry_run.writing_session(session);
-    let mut failed = 0;
+    let mut failed = Vec::new();
     for step in &plan.steps {
         let name = object_reference(&step.target);
-        match execute(&session, step).await {
+        let outcome = match check_needs(step, &failed) {
+            Ok(()) => execute(&session, step).await,
+            refusal => refusal,
+        };
+        match outcome {
             Ok(()) => out.line(format!("{name} {}{}", step.action.past_verb(), args.dry_run.suffix()))?,
             Err(error) if is_named => return Err(error),
             Err(error) => {
                 out.error(&format!("{name}: {}", error_hints::format_error(&error)));
-                failed += 1;
+                failed.push(step);
             }
         }
     }
     ensure!(
-        failed == 0,
-        "{failed} of {} writes failed; a second run plans only what is left",
+        failed.is_empty(),
+        "{} of {} writes failed; a second run plans only what is left",
+        failed.len(),
         plan.steps.len()
     );
     Ok(())

@@ -1,12 +1,16 @@
 //! `history`, `undo` and `get --at`, on the real API server.
 
+mod claim_data;
 mod claims;
+mod finished_work;
 mod protections;
 mod references;
+mod secrets;
 
 use expect_test::expect;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::fake::FakeApiServer;
-use xebec_apiserver::{Patch, RequestContext, Store as _, Target};
+use xebec_apiserver::{DeleteOptions, Patch, Propagation, RequestContext, Store as _, Target};
 use xebec_ctl_core::undo;
 use xebec_history::{HistoryQuery, HistoryRecord, RecordScope};
 use xebec_json::json;
@@ -74,6 +78,32 @@ async fn patch_as_controller(fixture: &FakeApiServer, subresource: &str, patch: 
         .patch(&RequestContext::system("autoscaler", 1), &target, &Patch::Merge(patch))
         .await
         .expect("patched");
+}
+
+/// Changes an object behind the history's back.
+fn edit_stored(fixture: &FakeApiServer, key: Key, edit: impl FnOnce(&mut Object)) {
+    let mut object =
+        Object::from_json(&fixture.store.latest().get(&key).expect("it exists").value).expect("JSON");
+    edit(&mut object);
+    let operations = vec![Operation::Put(key, object.to_json().into())];
+    fixture.store.propose_elsewhere(&Transaction { operations, ..Transaction::default() });
+}
+
+/// In the namespace `team`.
+async fn delete_as_controller(fixture: &FakeApiServer, group: &str, resource: &str, name: &str) {
+    let target = Target::new(group, "", resource, "team", name, "").expect("a target");
+    let options = DeleteOptions { propagation: Propagation::Background, ..DeleteOptions::default() };
+    fixture.server.delete(&RequestContext::system("collector", 1), &target, &options).await.expect("deleted");
+}
+
+/// Deletes the namespace `team`, and does the work of its controller for these groups, resources and names.
+async fn delete_team(fixture: &FakeApiServer, admin: &TestCluster, content: &[(&str, &str, &str)]) {
+    prepare(admin, "delete namespace team --wait=false").await;
+    for (group, resource, name) in content {
+        delete_as_controller(fixture, group, resource, name).await;
+    }
+    let operations = vec![Operation::Delete(Key::new("namespaces", "", "team"))];
+    fixture.store.propose_elsewhere(&Transaction { operations, ..Transaction::default() });
 }
 
 #[tokio::test]
@@ -224,40 +254,6 @@ async fn the_routine_of_controllers_stays_out_and_is_not_taken_back() {
 }
 
 #[tokio::test]
-async fn no_record_has_a_value_of_a_secret() {
-    let (fixture, admin) = start().await;
-    for value in ["hunter1", "hunter2"] {
-        let secret = json!({"apiVersion": "v1", "kind": "Secret", "stringData": {"password": value, "user": "hunter"},
-            "metadata": {"name": "db", "annotations": {"copy": value}}});
-        apply_manifest(&admin.client, &secret.to_string()).await;
-    }
-    let lines = "delete secret db \n history secret/db \n undo secret/db \n get secret/db --at 1006";
-    expect![[r#"
-        $ xctl delete secret db
-        secret/db deleted
-        $ xctl history secret/db
-        REVISION   TIME                  USER   CLIENT   CHANGE
-        1006       2026-11-24 09:30:00   ann             created secret/db
-        1007       2026-11-24 09:30:00   ann             changed secret/db
-            data.password: (old value) → (new value)
-            metadata.annotations.copy: (old value) → (new value)
-        1008       2026-11-24 09:30:00   ann             deleted secret/db
-        $ xctl undo secret/db
-        error: secrets/db is not taken back: the history keeps no values of Secrets
-        [failed]
-        $ xctl get secret/db --at 1006
-        error: secrets/db has changed since, and the history keeps no values of Secrets
-        [failed]
-    "#]]
-    .assert_eq(&transcript(&admin, lines).await);
-    let records = format!("{:?}", fixture.store.read_history(HistoryQuery::copy(0..u64::MAX)).await);
-    assert!(
-        records.contains("password") && !records.contains("hunter") && !records.contains("aHVudGVy"),
-        "{records}"
-    );
-}
-
-#[tokio::test]
 async fn a_user_sees_only_readable_kinds_of_the_present_namespace() {
     let (fixture, admin) = start().await;
     prepare(&admin, "create namespace team \n create configmap old -n team \n delete configmap old -n team")
@@ -356,7 +352,7 @@ async fn an_undo_says_what_does_not_come_back() {
         boat.sea.io/dory changed
         $ xctl undo pvc --to 1009 --yes
         create persistentvolumeclaim/old
-            ! its data does not come back: it gets a new, empty volume
+            ! its data does not come back, and no backup is known: its pods wait until `xctl annotate -n default pvc/old xebec.io/earlier-claim-` starts it empty
         ! persistentvolumeclaims/new is newer, but stays: its content could not be brought back
         persistentvolumeclaim/old created
     "#]]

@@ -92,7 +92,7 @@ fn deletion_effect(kind: Kind) -> Markup {
         "PersistentVolumeClaim" | "PersistentVolume" => {
             "Its data may be deleted too, as the volume's reclaim policy says."
         }
-        "Secret" => "The history keeps no values of Secrets, so this cannot be undone.",
+        "Secret" => "The timeline can bring it back only for a limited time, by default a day.",
         "Node" => "Its pods are deleted too, and it cannot reach the masters until it joins again.",
         "Pod" => {
             return html! { p { "Its containers end. If it has a controller, that starts another pod." } };

@@ -75,7 +75,7 @@ pub(super) fn entry(frame: &PageFrame<'_>, change: &ObjectChange) -> Markup {
         WriteAction::Delete => Some("create"),
     };
     let can_undo = |kind: &Kind| {
-        kind.built_in_kind() != Some("Secret")
+        (kind.built_in_kind() != Some("Secret") || change.action == WriteAction::Delete)
             && verb
                 .is_some_and(|verb| frame.may(verb, kind, AccessScope { namespace, name, subresource: "" }))
     };

@@ -35,7 +35,7 @@ pub(super) async fn list(
     for (key, object) in &mut past.known {
         if resource == SECRETS && object.take().is_some() {
             answer.notes.push(format!(
-                "{} has changed since, and the history keeps no values of Secrets",
+                "{} has changed since, and the history shows no values of Secrets",
                 describe_key(key)
             ));
         }

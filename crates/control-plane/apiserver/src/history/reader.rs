@@ -13,7 +13,7 @@ use bytes::Bytes;
 use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_apimachinery::time::rfc3339;
 use xebec_history::{
-    HistoryPage, HistoryQuery, HistoryRecord, Moment, NAMESPACES, RecordScope, RecordSelection,
+    Deletions, HistoryPage, HistoryQuery, HistoryRecord, Moment, NAMESPACES, RecordScope, RecordSelection,
     namespace_uid, remembered_form,
 };
 use xebec_rpc::v1::{self, HistoryRequest};
@@ -22,7 +22,7 @@ use xebec_state::{Key, State};
 use super::check_size;
 use crate::pipeline::{Selectors, attributes, refused};
 use crate::request::option_parsing::invalid;
-use crate::{AccessRequest, ApiServer, RequestContext, Store, Target};
+use crate::{AccessRequest, ApiServer, RequestContext, Store, Target, User};
 
 pub(super) const INCOMPLETE: &str =
     "this master lacks a part of the history, and is asking the others for it";
@@ -38,6 +38,9 @@ pub(super) struct HistoryReader<'a> {
     pub(super) query: HistoryQuery,
     /// Records must be of the namespace with this uid.
     pub(super) only_namespace: Option<String>,
+    user: User,
+    /// The namespace in which the user needs the rights. Empty for all.
+    rights_in: String,
 }
 
 /// The objects that have changed since a moment.
@@ -47,6 +50,7 @@ pub(super) struct RewoundObjects {
     pub(super) known: BTreeMap<Key, Option<Bytes>>,
     /// Those of which the history lacks a change.
     pub(super) unknown: BTreeSet<Key>,
+    pub(super) deletions: Deletions,
 }
 
 impl<'a> HistoryReader<'a> {
@@ -71,6 +75,7 @@ impl<'a> HistoryReader<'a> {
             _ => "",
         };
         let resources = readable_resources(server, ctx, &state, target.as_ref(), rights_in)?;
+        let rights_in = rights_in.to_owned();
         ctx.audit.record_authorization(true);
         let query = HistoryQuery {
             selection: RecordSelection::Changes,
@@ -80,7 +85,13 @@ impl<'a> HistoryReader<'a> {
             namespace,
             name: non_empty(&wanted.name),
         };
-        Ok(Self { server, state, target, query, only_namespace })
+        Ok(Self { server, state, target, query, only_namespace, user: ctx.user.clone(), rights_in })
+    }
+
+    /// Whether the user may see the records of an object of the core group, which the question has not asked for.
+    pub(super) fn may_get(&self, resource: &str, name: &str) -> bool {
+        let access = AccessRequest::new("get", "", resource, &self.rights_in, name);
+        self.server.authorizer().allows_by_role(&self.state, &self.user, &access)
     }
 
     /// Visits the records of a type, the newest first. Returns whether this master may lack some.
@@ -127,6 +138,7 @@ impl<'a> HistoryReader<'a> {
                 }
                 None => self.state.get(&key).map(|entry| remembered_form(&entry.value)),
             };
+            objects.deletions.observe(&change, later.is_some());
             let earlier = step(later.as_ref(), &change);
             bytes += size(&earlier);
             objects.known.insert(key, earlier);

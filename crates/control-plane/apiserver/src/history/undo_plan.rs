@@ -5,16 +5,17 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_apimachinery::object::Object;
-use xebec_history::answers::UndoPlan;
+use xebec_history::answers::{FinishedWork, UndoPlan};
+use xebec_history::sealed_secrets::sealed_since;
 use xebec_history::undo::{self, UndoDecision};
 use xebec_history::{
-    ClaimFolder, HistoryQuery, KindStorage, Moment, NAMESPACES, RecordSelection, ReferenceTargets,
+    ClaimUsers, HistoryQuery, KindStorage, Moment, NAMESPACES, RecordSelection, ReferenceTargets, Remains,
     is_replaced_by_controller,
 };
 use xebec_state::Key;
 
 use super::reader::{HistoryReader, describe_key};
-use super::{check_size, claim_folders};
+use super::{check_size, claim_folders, deleted_claims, owned_secrets};
 use crate::object_rules::allocation;
 use crate::store::codec;
 
@@ -22,11 +23,18 @@ pub(super) async fn plan(mut reader: HistoryReader<'_>) -> Result<UndoPlan, ApiE
     if reader.query.namespace.is_none() {
         return Err(bad_request("an undo needs a namespace or the name of an object"));
     }
-    if reader.query.after.is_none() {
-        reader.query.after = Some(before_last_change(&reader).await?);
-    }
+    let moment = match reader.query.after {
+        Some(moment) => moment,
+        None => before_last_change(&reader).await?,
+    };
+    reader.query.after = Some(moment);
     check_namespace_existed(&reader).await?;
-    let past = reader.rewind(undo::revert).await?;
+    let mut past = reader.rewind(undo::revert).await?;
+    past.known.retain(|key, _| reader.state.get(key).is_some() || !past.deletions.is_of_later_namespace(key));
+    let users = ClaimUsers::new(&reader.state, &past.known);
+    let mut claims = Box::pin(deleted_claims::complete(&reader, &mut past, &users, moment)).await?;
+    let sealed_since = sealed_since(&reader.state, reader.server.settings().clock.now());
+    Box::pin(owned_secrets::add(&reader, &mut past, &users, sealed_since)).await?;
     let mut plan = UndoPlan::default();
     let mut bytes = 0;
     if reader.target.is_none() && reader.query.resources.is_some() {
@@ -43,17 +51,33 @@ pub(super) async fn plan(mut reader: HistoryReader<'_>) -> Result<UndoPlan, ApiE
     let folders = Box::pin(claim_folders::find(&reader, &past)).await;
     for (key, wanted) in past.known {
         tokio::task::consume_budget().await;
-        match decide(&reader, &key, wanted, &indispensable, folders.get(&key)).await {
+        let remains = Remains {
+            deletion: past.deletions.get(&key),
+            folder: folders.get(&key),
+            backup: claims.backups.get(&key).map(String::as_str),
+            sealed_since,
+        };
+        match decide(&reader, &key, wanted, &indispensable, &remains).await {
             Ok(UndoDecision::Unchanged) => {}
             Ok(UndoDecision::Refused(why)) => plan.notes.push(format!("{} {why}", describe_key(&key))),
             // The conversion webhook of one kind must not keep the others from coming back.
             Err(error) => plan.notes.push(format!("{} stays: {}", describe_key(&key), error.message)),
-            Ok(UndoDecision::Write(step)) => {
+            Ok(UndoDecision::Write(mut step)) => match claims.obstacles.get(&key) {
+                Some(why) => plan.notes.push(format!("{} {why}", describe_key(&key))),
+                None => {
+                    bytes += step.object.get().len();
+                    step.needed_claims = claims.needs.remove(&key).unwrap_or_default();
+                    plan.steps.push(*step);
+                }
+            },
+            Ok(UndoDecision::Finished(step, why)) => {
                 bytes += step.object.get().len();
-                check_size(bytes)?;
-                plan.steps.push(*step);
+                let note = format!("{} {why}", describe_key(&key));
+                plan.notes.push(note.clone());
+                plan.finished.push(FinishedWork { note, step: *step });
             }
         }
+        check_size(bytes)?;
     }
     undo::sort_steps(&mut plan.steps);
     Ok(plan)
@@ -96,7 +120,7 @@ async fn decide(
     key: &Key,
     wanted: Option<Bytes>,
     indispensable: &BTreeSet<String>,
-    folder: Option<&ClaimFolder>,
+    remains: &Remains<'_>,
 ) -> Result<UndoDecision, ApiError> {
     let mut present = reader.state.get(key).map(codec::decode).transpose()?;
     let mut wanted = wanted.map(|json| codec::decode_at(&json, 0)).transpose()?;
@@ -113,9 +137,9 @@ async fn decide(
     }
     let kinds = reader.server.kinds(&reader.state);
     let (group, plural) = key.resource.split_once('/').unwrap_or(("", &key.resource));
-    let Some(row) =
-        reader.target.as_ref().map(|it| &it.row).or_else(|| kinds.find_version(group, "", plural))
-    else {
+    // The plan for one kind may have claims too.
+    let asked = reader.target.as_ref().filter(|it| *it.stored().row.storage_name() == *key.resource);
+    let Some(row) = asked.map(|it| &it.row).or_else(|| kinds.find_version(group, "", plural)) else {
         return Ok(UndoDecision::Refused("has no definition: bring its CustomResourceDefinition back first"));
     };
     for object in present.iter_mut().chain(&mut wanted) {
@@ -129,7 +153,7 @@ async fn decide(
         Some(KindStorage { resource: row.storage_name().to_owned(), is_namespaced: row.namespaced })
     };
     let targets = ReferenceTargets { state: &reader.state, find_kind: &find_kind };
-    let mut decision = undo::decide(&targets, key, present, wanted, folder);
+    let mut decision = undo::decide(&targets, key, present, wanted, remains);
     if is_moved && let UndoDecision::Write(step) = &mut decision {
         step.warnings
             .push("another Service has its address or a node port now, so it gets a new one".to_owned());

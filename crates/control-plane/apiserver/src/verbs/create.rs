@@ -6,6 +6,7 @@ use futures::future::BoxFuture;
 use xebec_admission::Operation;
 use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_apimachinery::object::Object;
+use xebec_history::{SECRETS, sealed_secrets};
 use xebec_kinds::resource_table;
 use xebec_model::object;
 use xebec_state::Precondition;
@@ -80,6 +81,10 @@ impl ApiServer {
         mut object: Object,
     ) -> Result<Object, ApiError> {
         decode::run(ctx, &mut object, requested, decode::BodyKind::Whole)?;
+        let is_undo = requested.row.storage_name() == SECRETS && sealed_secrets::is_stand_in(&object);
+        if is_undo {
+            object = Box::pin(self.open_deleted_secret(ctx, requested, &object)).await?;
+        }
         let object = &stored_form::encode(requested, object, None)?;
         let target = &Target { name: object.name().to_owned(), ..requested.clone() };
         let identity = &NewIdentity::generate(&*self.settings().ids, object);
@@ -88,7 +93,8 @@ impl ApiServer {
             let admission = write.on(&state);
             decide(&admission, object.clone(), identity, FieldOwners::Compared).await
         });
-        created.await.map(|created| stored_form::decode(requested, created))
+        let created = stored_form::decode(requested, created.await?);
+        Ok(if is_undo { sealed_secrets::without_opened_values(created) } else { created })
     }
 }
 

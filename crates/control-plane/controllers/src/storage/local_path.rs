@@ -21,7 +21,8 @@ use xebec_volume_records::local_disk::{
     LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER, is_local_disk, makes_local_disks,
 };
 use xebec_volume_records::local_path::{
-    EARLIER_CLAIM, KEEP_AFTER_DELETION, LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER, default_class,
+    EARLIER_BACKUP, EARLIER_CLAIM, EarlierData, KEEP_AFTER_DELETION, LOCAL_PATH_CLASS,
+    LOCAL_PATH_PROVISIONER, default_class,
 };
 use xebec_volume_records::replicated::{REPLICATED_CLASS, REPLICATED_PROVISIONER, is_replicated};
 use xebec_volume_records::volume_move::place_on_node;
@@ -97,8 +98,25 @@ pub(super) fn is_rancher_provisioner(deployment: &Object) -> bool {
     containers.any(|it| container::IMAGE.get(it).contains("local-path-provisioner"))
 }
 
+/// Keeps an undone claim whose data is lost from any volume, and tells its user. Returns whether it does.
+pub(super) fn hold_without_data(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) -> bool {
+    if EarlierData::find_awaited(claim) != Some(EarlierData::Lost) {
+        return false;
+    }
+    let annotate = format!("xctl annotate -n {} pvc/{}", claim.namespace(), claim.name());
+    let message = format!(
+        "the data of the deleted claim is gone, and no backup of it is known: `{annotate} {EARLIER_CLAIM}-` starts \
+         it empty, and `{annotate} --overwrite {EARLIER_BACKUP}=ID` fills it from a backup"
+    );
+    warn(view, claim, "ProvisioningFailed", message, plan);
+    true
+}
+
 /// Creates the volume of a claim once its node is known.
 pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, plan: &mut Plan) {
+    if hold_without_data(view, claim, plan) {
+        return;
+    }
     if view.settings().disables(BuiltInPart::LocalPath) {
         let message = "local-path is switched off: use another class, or remove it from cluster.disable";
         return warn(view, claim, "ProvisioningFailed", message.to_owned(), plan);
@@ -112,18 +130,28 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
         let message = format!("node {node:?} is gone, or has reported no folder for local-path volumes");
         return give_node_up(view, claim, message, plan);
     };
-    let mut volume = new_volume(claim, class, &node, root);
+    // An undone claim gets the data that it had last. Without a kept folder, it is like a new claim from a backup.
+    let earlier_data = EarlierData::find_awaited(claim);
+    let backup = match earlier_data {
+        Some(EarlierData::Backup(backup)) => Some(backup),
+        Some(EarlierData::Kept | EarlierData::Lost) => None,
+        None => source_backup(claim),
+    };
+    let mut request = claim.clone();
+    if backup.is_some() {
+        metadata::ANNOTATIONS.remove_key(&mut request, EARLIER_CLAIM);
+    }
+    let mut volume = new_volume(&request, class, &node, root);
     if view.get(VOLUMES, "", volume.name()).is_some() {
         let message = format!("volume {:?} exists, but is no longer reserved for this claim", volume.name());
         return warn(view, claim, "ProvisioningFailed", message, plan);
     }
-    // An undone claim gets the data that it had last.
-    if let (Some(backup), None) = (source_backup(claim), claim.annotation(EARLIER_CLAIM)) {
+    if let Some(backup) = backup {
         let order = RestoreOrder::new("0".to_owned(), BackupChoice::Named(backup.to_owned()));
         RestoreOrder { is_empty: true, ..order }.set(&mut volume);
     }
     if is_local_disk(&volume) {
-        if claim.annotation(EARLIER_CLAIM).is_some() {
+        if earlier_data == Some(EarlierData::Kept) {
             // Its data is on this node, and on no other.
             if let Err(lack) = local_disk::check_undone_size(view, &node, claim) {
                 return warn(view, claim, "ProvisioningFailed", lack.to_string(), plan);
@@ -131,7 +159,7 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
         } else if let Err(lack) = local_disk::check_room(view, &node, image_bytes(requested_bytes(claim))) {
             return give_node_up(view, claim, lack.to_string(), plan);
         }
-        local_disk::give_image(&mut volume, claim, class);
+        local_disk::give_image(&mut volume, &request, class);
     }
     if is_replicated(&volume)
         && let Some(primary) = &stored

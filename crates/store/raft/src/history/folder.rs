@@ -103,6 +103,21 @@ impl HistoryFolder {
         Ok(())
     }
 
+    /// Writes the records from before `oldest_ms` anew, without their sealed Secrets. [`Self::compact`] then removes
+    /// the earlier frames.
+    pub(super) fn forget_secrets(&mut self, oldest_ms: i64) -> io::Result<()> {
+        for entry in Vec::from_iter(self.index.sealed_before(oldest_ms).copied()) {
+            let mut record = self.read_record(&entry)?;
+            record.author.sealed_secret.clear();
+            let location = self.files.end(FrameAge::Old);
+            let mut frame = Vec::new();
+            let bytes = self.files.encode(&record, &mut frame);
+            self.files.append(FrameAge::Old, &frame, record.revision)?;
+            self.index.replace(self.index.entry(&record, bytes, location));
+        }
+        Ok(())
+    }
+
     /// Frees a part of the space of forgotten records. Returns whether more is left.
     pub(super) fn compact(&mut self) -> io::Result<bool> {
         let outcome = compaction::step(&mut self.files, &mut self.index);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use xebec_history::{AppliedChange, RecordScope};
-use xebec_state::{Key, Operation, State, Transaction};
+use xebec_state::{ChangeAuthor, Key, Operation, State, Transaction};
 use xebec_tests::folder_content::{contains, read_files};
 
 use super::folder::HistoryFolder;
@@ -114,6 +114,42 @@ fn forgotten_changes_leave_the_disk() {
         export(&HistoryStore::new(dir.path(), &RecordCipher::default(), QUICK), &state),
         export(&store, &state)
     );
+}
+
+#[test]
+fn an_expired_secret_leaves_the_disk_and_its_record_stays() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let mut state = State::default();
+    let open = || HistoryStore::new(dir.path(), &RecordCipher::default(), QUICK);
+    let store = open();
+    for (time_ms, sealed) in [(1, "sealed-long-ago"), (9, "sealed-just-now")] {
+        let key = Key::new("secrets", "shop", "db");
+        let first = state.revision() + 1;
+        state.apply(
+            &Transaction {
+                operations: vec![Operation::Put(key.clone(), "{}".into())],
+                ..Transaction::default()
+            },
+            1,
+        );
+        let author =
+            Some(Box::new(ChangeAuthor { time_ms, sealed_secret: sealed.into(), ..ChangeAuthor::default() }));
+        let deletion =
+            Transaction { operations: vec![Operation::Delete(key)], author, ..Transaction::default() };
+        let changes = Vec::from_iter(AppliedChange::new(&state, &deletion));
+        state.apply(&deletion, 1);
+        store.enqueue(AppliedBatch { changes, last_unattributed: None }, first..state.revision() + 1);
+    }
+    store.sync();
+    assert!(contains(dir.path(), "sealed-long-ago"));
+    store.with_folder(|folder| folder.forget_secrets(5)).expect("forgotten");
+    // A crash at this point leaves both frames of the record.
+    store.sync();
+    let store = open();
+    store.with_folder(|folder| folder.forget_secrets(5)).expect("forgotten");
+    while store.with_folder(HistoryFolder::compact).expect("compacted") {}
+    assert!(!contains(dir.path(), "sealed-long-ago") && contains(dir.path(), "sealed-just-now"));
+    assert_eq!(export(&open(), &state), [(2, RecordScope::Change), (4, RecordScope::Change)]);
 }
 
 #[test]

@@ -12,6 +12,7 @@ use prost::Message as _;
 use rangemap::RangeSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::Status;
+use xebec_history::sealed_secrets::sealed_since;
 use xebec_history::{HistoryPage, HistoryQuery, HistoryRecord};
 
 use super::folder::HistoryFolder;
@@ -160,8 +161,11 @@ impl RaftHandle {
         let bytes = if used > room { room / 4 * 3 } else { u64::MAX };
         let oldest_ms = Timestamp::now().checked_sub(limits.age).map_or(i64::MIN, Timestamp::as_millisecond);
         self.with_history(move |folder| folder.forget(bytes, oldest_ms)).await?;
+        let sealed_ms = sealed_since(&self.published.state.load(), Timestamp::now()).as_millisecond();
+        // On a full disk this fails, and the compaction makes room for the next attempt.
+        let secrets_forgotten = self.with_history(move |folder| folder.forget_secrets(sealed_ms)).await;
         while self.with_history(HistoryFolder::compact).await? {}
-        Ok(())
+        secrets_forgotten
     }
 
     /// Copies missing revisions from the other masters. Those that nobody has become a gap.

@@ -1,6 +1,7 @@
 //! Volumes that are made for claims: local-path, external provisioners and ephemeral volumes.
 
-use xebec_volume_records::local_path::EARLIER_CLAIM;
+use xebec_volume_records::local_path::{EARLIER_BACKUP, EARLIER_CLAIM, NO_BACKUP};
+use xebec_volume_records::volume_restore::{BackupChoice, RestoreOrder};
 
 use super::*;
 use crate::resources::{PODS, STORAGE_CLASSES};
@@ -121,6 +122,27 @@ fn the_uid_of_an_earlier_claim_passes_to_the_new_volume() {
     edit_claim(&mut cluster, &SELECTED_NODE, "n1");
     assert_eq!(only_volume(&cluster).annotation(EARLIER_CLAIM), Some("old"));
     assert_eq!(stored_claim(&cluster, "data").annotation(EARLIER_CLAIM), None);
+}
+
+#[test]
+fn an_undone_claim_without_data_waits_until_its_user_chooses_a_backup_or_nothing() {
+    for backup in [Some("76525ca8"), None] {
+        let mut cluster = with_local_path(cluster());
+        put_claim(&mut cluster, "data", &json!({}));
+        edit_claim(&mut cluster, &["metadata", "annotations", EARLIER_CLAIM], "old");
+        edit_claim(&mut cluster, &["metadata", "annotations", EARLIER_BACKUP], NO_BACKUP);
+        edit_claim(&mut cluster, &SELECTED_NODE, "n1");
+        assert_eq!(binding(&cluster, "data"), "Pending WaitForFirstConsumer ProvisioningFailed");
+        cluster.edit(VOLUME_CLAIMS, "default", "data", |claim| match backup {
+            Some(id) => claim.set(&["metadata", "annotations", EARLIER_BACKUP], id),
+            None => drop(claim.remove(&["metadata", "annotations", EARLIER_CLAIM])),
+        });
+        settle(&mut cluster);
+        let volume = only_volume(&cluster);
+        let order = RestoreOrder::find_active(&volume).map(|order| (order.closes_volume(), order.backup));
+        assert_eq!(order, backup.map(|id| (true, BackupChoice::Named(id.to_owned()))));
+        assert_eq!(volume.annotation(EARLIER_CLAIM), None, "no node waits for a kept folder");
+    }
 }
 
 #[test]
