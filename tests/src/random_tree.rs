@@ -11,7 +11,7 @@ use std::process::Command;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rustix::fs::{CWD, FileType, Mode, XattrFlags};
+use rustix::fs::{CWD, FileType, Mode, OFlags, XattrFlags};
 
 const NAMES: [&[u8]; 5] = [b"a", b"b", b"line\nbreak", b"\xff\xfe", &[b'n'; 200]];
 
@@ -55,6 +55,22 @@ pub fn change_many(root: &Path, rng: &mut StdRng, count: usize) {
     for _ in 0..count {
         let _ = change_at_random(root, rng);
     }
+}
+
+/// Creates `root`, a chain of folders `d` below it, and `file` with 4 KiB in the last one.
+///
+/// # Panics
+/// If one cannot be created.
+pub fn create_nested_folders(root: &Path, levels: usize) {
+    fs::create_dir_all(root).expect("the root is created");
+    let mut folder = File::open(root).expect("the root opens");
+    for _ in 0..levels {
+        rustix::fs::mkdirat(&folder, "d", Mode::RWXU).expect("a folder is created");
+        folder = rustix::fs::openat(&folder, "d", OFlags::CLOEXEC, Mode::empty()).expect("it opens").into();
+    }
+    let file =
+        rustix::fs::openat(&folder, "file", OFlags::CREATE | OFlags::WRONLY | OFlags::CLOEXEC, Mode::RUSR);
+    File::from(file.expect("the file is created")).write_all_at(&[1; 4096], 0).expect("it is written");
 }
 
 /// rsync compares contents, links, owners, modes, times and extended attributes.

@@ -26,6 +26,7 @@ pub(crate) fn run_suite() -> ExitCode {
         test_cases![
             small_disks::kept_folders_make_way_for_an_import_a_move_and_a_restore,
             archives::an_archive_fills_an_empty_claim_and_comes_back_the_same,
+            archives::an_export_is_of_one_instant,
             archives::a_claim_is_not_exported_without_the_right_to_create_pods,
             moves::claims_of_a_pod_move_together_and_back_with_its_last_write,
             moves::a_canceled_move_leaves_the_data_where_it_was,

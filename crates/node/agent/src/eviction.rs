@@ -215,18 +215,65 @@ impl EvictionLoop {
         }
     }
 
+    /// Their data cannot be made again, so they go after unused images, and after the pods that fill the disk.
+    async fn may_remove_kept_folders(&mut self, disk: &ClaimDisk) -> bool {
+        let shortages =
+            |disk: &ClaimDisk| disk.monitor.disk_shortages(&disk.host.measure(), disk.clock.now());
+        if !disk.is_shared() || shortages(disk).is_empty() {
+            return true;
+        }
+        if !self.folders.has_kept_folders().await.unwrap_or_default() {
+            return false;
+        }
+        if let Err(error) = self.runtime.reclaim_images().await {
+            tracing::warn!(%error, "failed to remove unused images");
+        }
+        for shortage in shortages(disk) {
+            if self.has_filling_pod(&shortage).await {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Also if it has ended, and its volumes are still being removed.
+    async fn has_filling_pod(&mut self, shortage: &ResourceShortage) -> bool {
+        let resource = shortage.signal.resource();
+        let running = self.running_pods().await;
+        let usage = pod_usage::measure_pods(&*self.runtime, &self.data_dir, resource, &running).await;
+        let mut usage = usage.unwrap_or_default();
+        let pods = self.pods.list();
+        let mut ended = pods.clone();
+        ended.retain(|pod| is_terminal(pod) || self.ended.contains(pod.uid()));
+        for pod in &ended {
+            usage.insert(
+                pod.uid().to_owned(),
+                pod_usage::measure_volumes(&self.data_dir, pod, resource).await,
+            );
+        }
+        let mut candidates =
+            pods.iter().map(|pod| victim::eviction_candidate(pod, resource, usage.get(pod.uid())));
+        candidates.any(|pod| victim::fills_disk(shortage, &pod))
+    }
+
     /// Millions of files take minutes to remove, and a shortage of memory cannot wait for that.
     async fn remove_kept_folders(&mut self) {
-        let mut removal = self.removal.take().unwrap_or_else(|| {
-            let disk = ClaimDisk {
-                folders: self.folders.clone(),
-                data_dir: self.data_dir.clone(),
-                host: self.host.clone(),
-                monitor: self.monitor.clone(),
-                clock: self.clock.clone(),
-            };
-            AbortOnDropHandle::new(tokio::spawn(disk.make_room()))
-        });
+        let mut removal = match self.removal.take() {
+            Some(running) => running,
+            None => {
+                let disk = ClaimDisk {
+                    folders: self.folders.clone(),
+                    data_dir: self.data_dir.clone(),
+                    host: self.host.clone(),
+                    monitor: self.monitor.clone(),
+                    clock: self.clock.clone(),
+                };
+                if !self.may_remove_kept_folders(&disk).await {
+                    return;
+                }
+                AbortOnDropHandle::new(tokio::spawn(disk.make_room()))
+            }
+        };
         if tokio::time::timeout(REMOVAL_PATIENCE, &mut removal).await.is_err() {
             self.removal = Some(removal);
         }

@@ -9,6 +9,7 @@ use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use xebec_file_tree::remove_tree;
 use xebec_files::if_found;
 
 const MOUNT_TABLE: &str = "/proc/thread-self/mounts";
@@ -27,7 +28,7 @@ pub(crate) fn unmount_and_remove(folder: &Path) -> io::Result<()> {
             "the removal would descend into a mount"
         );
     }
-    fs::remove_dir_all(folder)
+    remove_tree(folder)
 }
 
 /// Unmounts the selected mount points.
@@ -115,6 +116,7 @@ fn unmount(path: &Path) -> nix::Result<()> {
 #[cfg(test)]
 mod tests {
     use nix::sched::{CloneFlags, unshare};
+    use xebec_tests::random_tree::create_nested_folders;
     use xebec_tests::skips::root_or_skip;
 
     use super::*;
@@ -124,6 +126,14 @@ mod tests {
         let details = b"1 0 8:1 / / rw shared:1 - ext4 /dev/a rw\n2 1 8:2 / /my\\040disk rw master:1 - ext4 shared:2 rw\n";
         assert!(is_shared(details, Path::new("/var/lib")));
         assert!(!is_shared(details, Path::new("/my disk/node")));
+    }
+
+    #[test]
+    fn folders_of_any_depth_are_removed() {
+        let dir = tempfile::tempdir_in("/dev/shm").expect("a folder");
+        create_nested_folders(&dir.path().join("volume"), 20_000);
+        unmount_and_remove(dir.path()).expect("removes");
+        assert!(!dir.path().exists());
     }
 
     /// The test's thread gets its own namespace, so that no mount is left behind.

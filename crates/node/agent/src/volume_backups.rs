@@ -34,7 +34,7 @@ impl BackupJobs {
         requests: BoxStream<'static, ToWorker>,
         answers: mpsc::Sender<FromWorker>,
     ) {
-        let mut leader = LeaderLink { requests, answers: answers.clone() };
+        let mut leader = LeaderLink::new(requests, answers.clone());
         let outcome = tokio::select! {
             outcome = Box::pin(self.run_job(&mut leader)) => outcome,
             never = keep_alive(&answers) => match never {},

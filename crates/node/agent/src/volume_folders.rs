@@ -4,24 +4,28 @@
 //! [`plan`] decides, and [`store`] changes the disk. Each step follows from the volumes and the folders as they are,
 //! so the agent may end anywhere.
 
-mod archives;
+mod arrivals;
 mod disk_room;
 mod early_removal;
+mod exports;
+mod import_room;
+pub(crate) mod imports;
 mod moves;
 mod plan;
+mod removal_choice;
 mod restores;
 mod sizes;
 pub(crate) mod store;
+pub(crate) mod writer_pause;
 
 use std::borrow::Borrow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use tempfile::TempDir;
 use tokio::sync::{Mutex, OnceCell, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -31,12 +35,13 @@ use xebec_client::{Cache, CacheSelection, Client, DeleteParams, ListParams, Reas
 use xebec_files::create_folder;
 use xebec_messages::oversized_claim::OversizedClaim;
 use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_runtime::DiskUsage;
 use xebec_volume_records::local_disk::FolderContent;
 use xebec_volume_records::local_path::{LOCAL_PATH_NODE, local_path_node_label};
 use xebec_volume_records::replicated::copy_selector;
 use xebec_volume_records::replication::ReplicatedVolume;
 
-use self::moves::NewestArrivals;
+use self::arrivals::VolumeArrivals;
 use self::plan::{FolderInventory, FolderStep, LocalVolume};
 use self::sizes::FolderSizes;
 use self::store::{FolderStore, VolumeFolder, is_volume_name};
@@ -78,7 +83,11 @@ pub(crate) struct VolumeFolders {
     turn: Mutex<()>,
     /// Set once the unfinished copies of an earlier agent are gone.
     is_swept: OnceCell<()>,
-    arrivals: NewestArrivals,
+    arrivals: VolumeArrivals,
+    /// No pod writes to a kept folder, so each is measured once.
+    kept_sizes: Mutex<HashMap<VolumeFolder, DiskUsage>>,
+    /// What the last import of a volume has measured, by the volume's name.
+    archive_sizes: std::sync::Mutex<HashMap<String, u64>>,
 }
 
 impl VolumeFolders {
@@ -111,7 +120,9 @@ impl VolumeFolders {
             replicated_volumes: watch::Sender::default(),
             turn: Mutex::default(),
             is_swept: OnceCell::new(),
-            arrivals: NewestArrivals::default(),
+            arrivals: VolumeArrivals::default(),
+            kept_sizes: Mutex::default(),
+            archive_sizes: std::sync::Mutex::default(),
         }
     }
 
@@ -139,7 +150,14 @@ impl VolumeFolders {
                     RETRY_INTERVAL
                 }
             };
+            // The end of a move to this node changes none of its volumes.
+            let has_waiting_copy = Box::pin(self.remove_abandoned_copies()).await.unwrap_or_else(|error| {
+                tracing::warn!(%error, "failed to remove the copy of a move; retrying");
+                true
+            });
+            let wait = if has_waiting_copy { wait.min(RETRY_INTERVAL) } else { wait };
             tokio::select! {
+                () = self.arrivals.ended.notified() => {}
                 _ = changes.recv() => {}
                 _ = mounts.changed() => {}
                 _ = copies.changed() => {}
@@ -171,10 +189,10 @@ impl VolumeFolders {
         F: Future<Output = Result<T, E>>,
     {
         self.sweep_once().await;
-        let scratch = self.on_disk(|store| create_scratch(&store.root)).await?.keep();
+        let scratch = self.on_disk(|store| create_scratch(&store.root)).await?;
         let outcome = Box::pin(work(scratch.clone())).await;
         if let Err(error) = blocking(move || host_mounts::unmount_and_remove(&scratch)).await {
-            tracing::warn!(%error, "failed to remove the copies of a backup, a restore or a move");
+            tracing::warn!(%error, "failed to remove the copies of a backup, a restore, an export or a move");
         }
         outcome
     }
@@ -323,10 +341,10 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send
     spawn_blocking(work).await?
 }
 
-/// A new folder on the file system of `parent`, which is removed with its files when it is dropped.
-fn create_scratch(parent: &Path) -> io::Result<TempDir> {
+/// A new folder on the file system of `parent`.
+fn create_scratch(parent: &Path) -> io::Result<PathBuf> {
     let incoming = parent.join(INCOMING);
     create_folder(parent)?;
     create_folder(&incoming)?;
-    tempfile::tempdir_in(incoming)
+    Ok(tempfile::tempdir_in(incoming)?.keep())
 }

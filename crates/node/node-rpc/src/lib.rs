@@ -17,3 +17,6 @@ pub mod csi {
 pub mod registration {
     tonic::include_proto!("pluginregistration");
 }
+
+/// The header with which an agent tells the leader that it can go on with an interrupted move.
+pub const RESUMES_HEADER: &str = "xebec-resumes";

@@ -32,8 +32,8 @@ pub use node_cgroup::{NodeCgroup, NodeLimits};
 pub(crate) use shim_cgroups::{SHIMS, former_shim_cgroup, shim_cgroup};
 
 use crate::Resources;
+use crate::descriptor_path::descriptor_path;
 use crate::mount_api::FilesystemContext;
-use crate::tree_walk::descriptor_path;
 
 const ROOT: &str = "/sys/fs/cgroup";
 const V1_MAGIC: FsType = FsType(0x0027_e0eb);

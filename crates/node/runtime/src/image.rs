@@ -30,7 +30,7 @@ mod system;
 mod tests;
 
 pub use digest::Digest;
-pub use layer::unpack_volume;
+pub use layer::{ArchiveRoom, unpack_volume};
 pub(crate) use loaded_libraries::loaded_libraries;
 pub use name::{ImageName, NameError};
 pub use pack::{PackOptions, pack};

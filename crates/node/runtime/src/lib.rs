@@ -27,6 +27,7 @@
 mod app_armor;
 mod blocking;
 mod cgroup;
+mod descriptor_path;
 mod disk;
 mod error;
 mod host_check;
@@ -42,7 +43,6 @@ mod shim;
 mod signal;
 mod spec;
 mod status;
-mod tree_walk;
 mod usage;
 
 #[cfg(any(test, feature = "fake"))]
@@ -52,7 +52,7 @@ pub mod runtime;
 
 pub use app_armor::host_has_app_armor;
 pub use cgroup::{NodeCgroup, NodeLimits};
-pub use disk::{DiskUsage, check_disk_headroom, disk_usage};
+pub use disk::{DiskUsage, check_disk_headroom, disk_usage, lacking_headroom};
 pub use error::RuntimeError;
 pub use host_check::{HostFinding, check_cgroups, check_container, check_kernel, check_mount_calls};
 pub use network::{
@@ -76,5 +76,4 @@ pub use spec::{
     LogRotation, MAX_ID, Mount, MountSource, Resources, SandboxSpec, SelinuxLabels,
 };
 pub use status::{ContainerPhase, ContainerState, ImageInfo, Sandbox};
-pub use tree_walk::walk_tree;
 pub use usage::{CgroupDetails, CgroupUsage, ContainerUsage, DiskIo, LayerUsage, PodUsage};

@@ -3,7 +3,7 @@
 //! A process of its own, the *guard*, freezes their cgroups. It thaws them when its input ends or the time is up. So
 //! the pause also ends if the agent dies or hangs. If the guard dies, the agent thaws them, now or at its next start.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 use std::process::Stdio;
@@ -14,6 +14,9 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::SigSet;
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
+use tokio::sync::OwnedMutexGuard;
+use tokio::time::timeout;
+use xebec_shares::KeyedLocks;
 
 use crate::cgroup::{CgroupHierarchies, pod_cgroup};
 
@@ -33,16 +36,23 @@ pub(crate) struct NodePauses {
     node_cgroup: String,
     /// When the last pause of each pod has ended, or will end at the latest, by the pod's UID.
     ends: Arc<Mutex<HashMap<String, Instant>>>,
+    /// By the pod's UID. The end of one pause would end another one of the same pod too.
+    turns: Arc<KeyedLocks>,
 }
 
 impl NodePauses {
     /// Ends any pause whose guard has died with the last agent.
     pub(crate) fn open(hierarchies: CgroupHierarchies, node_cgroup: &str) -> Self {
         hierarchies.thaw_children(node_cgroup);
-        Self { hierarchies, node_cgroup: node_cgroup.to_owned(), ends: Arc::default() }
+        Self { hierarchies, node_cgroup: node_cgroup.to_owned(), ends: Arc::default(), turns: Arc::default() }
     }
 
     pub(crate) async fn begin(&self, pod_uids: Vec<String>, limit: Duration) -> io::Result<PodPause> {
+        let mut turns = Vec::new();
+        for uid in BTreeSet::from_iter(&pod_uids) {
+            let turn = timeout(limit, self.turns.acquire(uid)).await;
+            turns.push(turn.map_err(|_| io::Error::other("another backup or export keeps a pod paused"))?);
+        }
         let cgroups = Vec::from_iter(pod_uids.iter().map(|uid| pod_cgroup(&self.node_cgroup, uid)));
         let mut command = Command::new("/proc/self/exe");
         command.arg0("xebec").arg(PAUSE_COMMAND).arg(limit.as_millis().to_string()).args(&cgroups);
@@ -50,7 +60,7 @@ impl NodePauses {
         let mut guard = command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         self.set_end(&pod_uids, Instant::now() + limit);
         let reports = BufReader::new(guard.stdout.take().expect("it is piped")).lines();
-        let mut pause = PodPause { guard, reports, cgroups, pod_uids, node: self.clone() };
+        let mut pause = PodPause { guard, reports, cgroups, pod_uids, node: self.clone(), _turns: turns };
         pause.expect_report(FROZEN).await?;
         Ok(pause)
     }
@@ -77,6 +87,7 @@ pub struct PodPause {
     cgroups: Vec<String>,
     pod_uids: Vec<String>,
     node: NodePauses,
+    _turns: Vec<OwnedMutexGuard<()>>,
 }
 
 impl PodPause {

@@ -4,13 +4,17 @@ use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{Mode, OFlags};
 use xebec_files::if_found;
 
-/// Each level holds a descriptor and a stack frame.
+/// Of a copy. Archives and backups spell out each path, so their size grows with the square of the depth.
 pub(crate) const MAX_DEPTH: usize = 256;
+/// An error shows this much of each end of a long path. It must fit into the status of a call.
+const SHOWN_PATH_BYTES: usize = 150;
 
 /// An entry of a tree.
 pub struct TreeEntry {
@@ -24,6 +28,11 @@ impl TreeEntry {
     /// The path is the administrator's, so links in it are followed.
     pub fn open_root(path: &Path) -> io::Result<Self> {
         Self::new(File::open(path)?)
+    }
+
+    /// Only names what is at `path`, which may be of any type.
+    pub(crate) fn open_with(path: &Path, flags: OFlags) -> io::Result<Self> {
+        Self::new(rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC | flags, Mode::empty())?.into())
     }
 
     fn new(handle: File) -> io::Result<Self> {
@@ -51,6 +60,12 @@ impl TreeEntry {
         Ok(names)
     }
 
+    /// The numbers of its device and its inode.
+    #[must_use]
+    pub fn inode(&self) -> (u64, u64) {
+        (self.metadata.dev(), self.metadata.ino())
+    }
+
     /// Looks at its metadata again.
     pub fn refresh(&mut self) -> io::Result<()> {
         self.metadata = self.handle.metadata()?;
@@ -76,7 +91,7 @@ impl TreeEntry {
     }
 }
 
-/// Fails for a folder that is too deep to be entered.
+/// Fails for a folder that is too deep for a copy.
 pub fn check_depth(depth: usize) -> io::Result<()> {
     if depth > MAX_DEPTH {
         return Err(io::Error::other(format!("the volume has more than {MAX_DEPTH} levels of folders")));
@@ -86,5 +101,13 @@ pub fn check_depth(depth: usize) -> io::Result<()> {
 
 /// For `map_err`: names the file of an error.
 pub fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
-    move |error| io::Error::new(error.kind(), format!("{path:?}: {error}"))
+    move |error| {
+        let bytes = path.as_os_str().as_bytes();
+        let shown = if bytes.len() > 3 * SHOWN_PATH_BYTES {
+            [&bytes[..SHOWN_PATH_BYTES], b"...", &bytes[bytes.len() - SHOWN_PATH_BYTES..]].concat()
+        } else {
+            bytes.to_vec()
+        };
+        io::Error::new(error.kind(), format!("{:?}: {error}", OsStr::from_bytes(&shown)))
+    }
 }

@@ -11,10 +11,14 @@ use rustix::fs::{Advice, AtFlags, FallocateFlags, FileType, Mode};
 use rustix::io::Errno;
 use xebec_node_rpc::v1::tree_change::Change;
 use xebec_node_rpc::v1::{
-    CloseFile, FileAttributes, FileBlock, FileRange, HardLink, OpenFile, SpecialFile, TreeChanges, open_file,
+    CloseFile, CopyInventory, FileAttributes, FileBlock, FileRange, HardLink, OpenFile, SpecialFile,
+    TreeChanges, open_file,
 };
 
 use crate::entry::{TreeEntry, at, check_depth};
+use crate::folder_stack::FolderStack;
+use crate::sender::send_inventory;
+use crate::walk::remove_tree;
 use crate::{attributes, compression};
 
 const COPY: &str = "copy";
@@ -24,13 +28,12 @@ const MAX_CLEARED_BYTES: u64 = 1 << 20;
 /// After so many bytes, the disk starts to write a file, and so has little left at the end of a pass.
 const WRITEBACK_BYTES: usize = 1 << 20;
 
-/// The target of one copy. After an error, that copy cannot be continued.
+/// The target of one copy. After an error, only a new receiver can continue that copy.
 pub struct TreeReceiver {
     scratch: PathBuf,
     /// Has each shared file, under its number.
     shared: TreeEntry,
-    /// From the root to the current folder.
-    folders: Vec<TreeEntry>,
+    folders: FolderStack,
     /// The path of the current folder or the open file, for errors.
     current: PathBuf,
     open: Option<ReceivedFile>,
@@ -57,17 +60,17 @@ impl ReceivedFile {
 }
 
 impl TreeReceiver {
-    /// `scratch` is an empty folder that nobody else changes.
+    /// `scratch` is a folder that nobody else changes. It is empty, or has the copy of an earlier receiver.
     ///
     /// # Errors
     /// If it cannot be written.
     pub fn new(scratch: &Path) -> io::Result<Self> {
-        fs::create_dir(scratch.join(COPY))?;
-        fs::create_dir(scratch.join(SHARED))?;
+        fs::create_dir_all(scratch.join(COPY))?;
+        fs::create_dir_all(scratch.join(SHARED))?;
         Ok(Self {
             scratch: scratch.to_owned(),
             shared: TreeEntry::open_root(&scratch.join(SHARED))?,
-            folders: vec![TreeEntry::open_root(&scratch.join(COPY))?],
+            folders: FolderStack::new(TreeEntry::open_root(&scratch.join(COPY))?),
             current: PathBuf::new(),
             open: None,
         })
@@ -83,6 +86,19 @@ impl TreeReceiver {
     #[must_use]
     pub fn root_in(scratch: &Path) -> PathBuf {
         scratch.join(COPY)
+    }
+
+    /// Lists what the copy has so far, for [`crate::TreeSender::learn`]. This reads all of it.
+    ///
+    /// # Errors
+    /// The first error of `send`, or of reading a file.
+    pub fn send_inventory(
+        &self,
+        total_bytes: u64,
+        send: &mut dyn FnMut(CopyInventory) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let shared = TreeEntry::open_root(&self.scratch.join(SHARED))?;
+        send_inventory(TreeEntry::open_root(&self.root())?, shared, total_bytes, send)
     }
 
     /// A pass is on the disk when its last part has been applied.
@@ -109,7 +125,7 @@ impl TreeReceiver {
     /// # Errors
     /// If the disk fails.
     pub fn finish(self) -> io::Result<PathBuf> {
-        fs::remove_dir_all(self.scratch.join(SHARED))?;
+        remove_tree(&self.scratch.join(SHARED))?;
         Ok(self.root())
     }
 
@@ -129,7 +145,7 @@ impl TreeReceiver {
             }
             Change::CreateLink(HardLink { name, shared }) => {
                 let name = checked_name(&name)?;
-                let folder = &self.folder().handle;
+                let folder = &self.folder()?.handle;
                 Ok(rustix::fs::linkat(
                     &self.shared.handle,
                     shared.to_string(),
@@ -141,8 +157,10 @@ impl TreeReceiver {
         }
     }
 
-    fn folder(&self) -> &TreeEntry {
-        self.folders.last().expect("the root is never left")
+    fn folder(&self) -> io::Result<&TreeEntry> {
+        self.folders
+            .current()
+            .ok_or_else(|| io::Error::other("another process has moved a folder of the copy"))
     }
 
     fn file(&mut self) -> io::Result<&mut ReceivedFile> {
@@ -150,29 +168,29 @@ impl TreeReceiver {
     }
 
     fn enter_folder(&mut self, name: &OsStr) -> io::Result<()> {
-        check_depth(self.folders.len())?;
         self.current.push(name);
-        unless_existing(rustix::fs::mkdirat(&self.folder().handle, name, Mode::RWXU))?;
-        let folder = self.folder().child(name)?;
+        check_depth(self.folders.len())?;
+        unless_existing(rustix::fs::mkdirat(&self.folder()?.handle, name, Mode::RWXU))?;
+        let folder = self.folder()?.child(name)?;
         if !folder.metadata.is_dir() {
             return Err(invalid("enters what is not a folder"));
         }
-        self.folders.push(folder);
+        self.folders.push(name, folder);
         Ok(())
     }
 
     fn leave_folder(&mut self, attributes: &FileAttributes) -> io::Result<()> {
-        attributes::apply(self.folder(), attributes)?;
+        attributes::apply(self.folder()?, attributes)?;
         if self.folders.len() > 1 {
-            self.folders.pop();
+            self.folders.pop()?;
             self.current.pop();
         }
         Ok(())
     }
 
     fn remove(&self, name: &OsStr) -> io::Result<()> {
-        match rustix::fs::unlinkat(&self.folder().handle, name, AtFlags::empty()) {
-            Err(Errno::ISDIR) => fs::remove_dir_all(self.folder().path().join(name)),
+        match rustix::fs::unlinkat(&self.folder()?.handle, name, AtFlags::empty()) {
+            Err(Errno::ISDIR) => remove_tree(&self.folder()?.path().join(name)),
             removed => Ok(removed?),
         }
     }
@@ -185,7 +203,7 @@ impl TreeReceiver {
         };
         self.current.push(&name);
         let is_shared = matches!(place, Some(open_file::File::Shared(_)));
-        let folder = if is_shared { &self.shared } else { self.folder() };
+        let folder = if is_shared { &self.shared } else { self.folder()? };
         let owner_only = Mode::RUSR | Mode::WUSR;
         unless_existing(rustix::fs::mknodat(&folder.handle, &name, FileType::RegularFile, owner_only, 0))?;
         let entry = folder.child(&name)?;
@@ -205,7 +223,7 @@ impl TreeReceiver {
     fn create_special(&self, special: SpecialFile) -> io::Result<()> {
         let name = checked_name(&special.name)?;
         let attributes = special.attributes.unwrap_or_default();
-        let folder = self.folder();
+        let folder = self.folder()?;
         match FileType::from_raw_mode(attributes.mode) {
             FileType::Symlink => rustix::fs::symlinkat(&special.link_target[..], &folder.handle, name)?,
             kind => rustix::fs::mknodat(&folder.handle, name, kind, Mode::empty(), special.device)?,

@@ -61,6 +61,25 @@ pub(crate) fn an_archive_fills_an_empty_claim_and_comes_back_the_same(demo: &Dem
     xctl(demo, "delete pvc/local-path pvc/local-disk");
 }
 
+/// An archive has `a`, then the ballast, and then `z`. So read in place, `z` would be the longer one.
+pub(crate) fn an_export_is_of_one_instant(demo: &Demo) {
+    demo.apply(&claim("busy", "local-path"));
+    let count = "/bin/sh, -c, 'dd if=/dev/urandom of=/data/ballast bs=1M count=8; \
+        while :; do echo >>/data/a; echo >>/data/z; busybox usleep 1000; done'";
+    demo.apply(&reader("busy").replace("/bin/busybox, sleep, '1000'", count));
+    run_in(demo, "reader", "busybox test -s /data/z");
+    demo.run_shell("mkdir busy; xctl volume export busy | tar -xf - -C busy").expect("exported");
+    let [first, last] =
+        ["a", "z"].map(|name| demo.dir().join("busy").join(name).metadata().expect("a file").len());
+    assert!(first == last || first == last + 1, "{first} and {last} lines");
+    run_in(demo, "reader", &format!("busybox test $(busybox wc -c </data/z) -gt {last}"));
+
+    xctl(demo, "annotate pvc/busy xebec.io/backup-pause-seconds=0");
+    let notes = demo.run_shell("xctl volume export busy busy.tar 2>&1").expect("exported");
+    assert!(notes.contains("pod reader may write during the export"), "{notes}");
+    xctl(demo, "delete pod/reader pvc/busy");
+}
+
 pub(crate) fn a_claim_is_not_exported_without_the_right_to_create_pods(demo: &Demo) {
     let viewer = create_user(demo, "viewer", "view");
     let error = viewer.expect_failure(&["volume", "export", "any"]);

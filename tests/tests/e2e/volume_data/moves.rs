@@ -1,6 +1,7 @@
 //! `xctl volume move` and `xctl drain --move-volumes`, under a pod that writes until its last moment.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 
 use anyhow::ensure;
 use xebec_json::Value;
@@ -99,7 +100,7 @@ fn begin_held_move(demo: &Demo, target: &str) {
 }
 
 fn wait_until_no_copy_arrives(demo: &Demo, node: &str) {
-    let unfinished = demo.dir().join(node).join("data/local-path/.incoming");
+    let unfinished = demo.dir().join(node).join("data/local-path/.arriving");
     eventually("the unfinished copies to go", TIMEOUT, || {
         ensure!(unfinished.read_dir()?.next().is_none());
         Ok(())
@@ -134,6 +135,9 @@ pub(crate) fn a_move_ends_with_one_copy_whichever_process_is_killed(demo: &Demo)
     for victim in ["source", "target", "leader"] {
         let before = find_writer(demo);
         begin_held_move(demo, before.other_node);
+        let arriving = demo.dir().join(before.other_node).join("data/local-path/.arriving");
+        let copies =
+            volume_names(demo).map(|it| fs::File::open(arriving.join(it).join("copy")).expect("a copy"));
         let host = match victim {
             "source" => before.node.clone(),
             "target" => before.other_node.to_owned(),
@@ -150,6 +154,9 @@ pub(crate) fn a_move_ends_with_one_copy_whichever_process_is_killed(demo: &Demo)
             Ok(())
         });
         assert_moved(demo, &before);
+        for copy in copies {
+            assert!(copy.metadata().expect("a folder").nlink() > 0, "{victim}: the move has begun anew");
+        }
     }
 }
 

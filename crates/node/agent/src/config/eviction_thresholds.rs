@@ -132,6 +132,13 @@ impl EvictionConfig {
         Ok(free.saturating_sub(self.min_free_disk(capacity)))
     }
 
+    /// What must be freed on the disk of `path` until `bytes` can be written without crossing a threshold.
+    pub(crate) fn lacking_disk_bytes(&self, path: &Path, bytes: u64) -> io::Result<u64> {
+        let disk = statvfs(path)?;
+        let free = disk.blocks_available().saturating_mul(disk.fragment_size());
+        Ok(self.min_free_bytes(path)?.saturating_add(bytes).saturating_sub(free))
+    }
+
     /// The highest threshold for the disk that has `path`.
     pub(crate) fn min_free_bytes(&self, path: &Path) -> io::Result<u64> {
         let disk = statvfs(path)?;

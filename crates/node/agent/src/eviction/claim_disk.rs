@@ -1,9 +1,8 @@
-//! The disk that has the folders of claims. While it is short, those of deleted claims go, before any pod does.
+//! The disk that has the folders of claims. While it is short, those of deleted claims go if that ends the shortage.
 
-use std::io;
 use std::sync::Arc;
 
-use xebec_runtime::check_disk_headroom;
+use xebec_runtime::{DiskUsage, lacking_headroom};
 
 use super::monitor::PressureMonitor;
 use crate::clock::Clock;
@@ -21,23 +20,29 @@ pub(super) struct ClaimDisk {
 }
 
 impl ClaimDisk {
+    /// Folders that do not reach the thresholds may still let a full disk work again.
     pub(super) async fn make_room(self) {
-        if let Err(error) = self.folders.make_room(|| self.is_short()).await {
+        let to_thresholds = self.folders.make_room(|| self.lacking_to_thresholds()).await;
+        let to_headroom =
+            self.folders.make_room(|| lacking_headroom(self.folders.root()).unwrap_or_default()).await;
+        if let Err(error) = to_thresholds.and(to_headroom) {
             tracing::warn!(%error, "failed to remove the folder of a deleted claim");
         }
     }
 
+    /// Whether images and the files of pods are on it too.
+    pub(super) fn is_shared(&self) -> bool {
+        !is_on_other_disk(self.folders.root(), self.data_dir.root())
+    }
+
     /// Claims on a disk of their own get the thresholds of the data folder's disk.
-    fn is_short(&self) -> bool {
-        let root = self.folders.root();
-        if let Err(error) = check_disk_headroom(root, 0) {
-            return error.kind() == io::ErrorKind::StorageFull;
-        }
-        let levels = if is_on_other_disk(root, self.data_dir.root()) {
-            disk_levels(root, EvictionSignal::NodeFs, EvictionSignal::NodeFsInodes).into_iter().collect()
-        } else {
+    fn lacking_to_thresholds(&self) -> DiskUsage {
+        let levels = if self.is_shared() {
             self.host.measure()
+        } else {
+            let root = self.folders.root();
+            disk_levels(root, EvictionSignal::NodeFs, EvictionSignal::NodeFsInodes).into_iter().collect()
         };
-        self.monitor.is_disk_short(&levels, self.clock.now())
+        self.monitor.lacking_disk(&levels, self.clock.now())
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_apimachinery::quantity::Quantity;
+use xebec_runtime::DiskUsage;
 
 use crate::config::eviction_signal::EvictionSignal;
 use crate::config::eviction_thresholds::{EvictionConfig, EvictionThreshold};
@@ -51,12 +52,21 @@ impl PressureMonitor {
         }
     }
 
-    /// Whether the disk of the data folder is below a threshold with these levels, whatever its grace period.
-    pub(crate) fn is_disk_short(&self, resources: &HostResources, now: Timestamp) -> bool {
-        let mut shortages =
-            self.thresholds.iter().filter_map(|watched| watched.find_shortage(resources, now));
+    /// The thresholds that the disk of the data folder is below with these levels, whatever their grace periods.
+    pub(crate) fn disk_shortages(&self, resources: &HostResources, now: Timestamp) -> Vec<ResourceShortage> {
+        let shortages = self.thresholds.iter().filter_map(|watched| watched.find_shortage(resources, now));
         shortages
-            .any(|shortage| matches!(shortage.signal, EvictionSignal::NodeFs | EvictionSignal::NodeFsInodes))
+            .filter(|it| matches!(it.signal, EvictionSignal::NodeFs | EvictionSignal::NodeFsInodes))
+            .collect()
+    }
+
+    /// What must be freed to end all those shortages.
+    pub(crate) fn lacking_disk(&self, resources: &HostResources, now: Timestamp) -> DiskUsage {
+        let lacking = |signal| {
+            let own = self.thresholds.iter().filter(|watched| watched.threshold.signal == signal);
+            own.map(|watched| watched.lacking(resources, now)).max().unwrap_or_default()
+        };
+        DiskUsage { bytes: lacking(EvictionSignal::NodeFs), inodes: lacking(EvictionSignal::NodeFsInodes) }
     }
 
     /// Evaluates the current levels. A soft threshold sets its condition at once, as in the kubelet.
@@ -98,15 +108,23 @@ impl WatchedThreshold {
         self.short_since.is_some_and(|since| now.duration_since(since).unsigned_abs() >= grace_period)
     }
 
-    fn find_shortage(&self, resources: &HostResources, now: Timestamp) -> Option<ResourceShortage> {
-        let EvictionThreshold { signal, min_available, reclaim, grace_period } = self.threshold;
-        let ResourceLevel { available, capacity } = *resources.get(&signal)?;
-        let threshold = min_available.for_capacity(capacity);
+    /// How much more must be available for the shortage to end.
+    fn lacking(&self, resources: &HostResources, now: Timestamp) -> u64 {
+        let EvictionThreshold { signal, min_available, reclaim, .. } = self.threshold;
+        let Some(&ResourceLevel { available, capacity }) = resources.get(&signal) else { return 0 };
         let extra = match reclaim {
             Some(extra) if self.is_grace_over(now) => extra.for_capacity(capacity).value(),
             _ => 0,
         };
-        let is_short = i128::from(available) < threshold.value() + extra;
+        let lacking = min_available.for_capacity(capacity).value() + extra - i128::from(available);
+        lacking.max(0).try_into().unwrap_or(u64::MAX)
+    }
+
+    fn find_shortage(&self, resources: &HostResources, now: Timestamp) -> Option<ResourceShortage> {
+        let EvictionThreshold { signal, min_available, grace_period, .. } = self.threshold;
+        let ResourceLevel { available, capacity } = *resources.get(&signal)?;
+        let threshold = min_available.for_capacity(capacity);
+        let is_short = self.lacking(resources, now) > 0;
         let remaining = i64::try_from(available).unwrap_or(i64::MAX);
         let available =
             if signal.is_bytes() { Quantity::from_bytes(remaining) } else { Quantity::from_value(remaining) };
@@ -187,6 +205,15 @@ mod tests {
             ["DiskPressure"]: ImageFs 149Mi < 150Mi
         "#]]
         .assert_eq(&output);
+    }
+
+    #[test]
+    fn a_disk_lacks_what_its_highest_threshold_asks_for() {
+        let monitor = PressureMonitor::new(&eviction(
+            "soft.'nodefs.available' = '300Mi'\nsoft_grace_seconds.'nodefs.available' = 60",
+        ));
+        let lacking = |free| monitor.lacking_disk(&resources(&[(EvictionSignal::NodeFs, free)]), at(0));
+        assert_eq!([300, 290, 50].map(lacking), [0, 10 * MIB, 250 * MIB].map(DiskUsage::from_bytes));
     }
 
     #[test]

@@ -71,6 +71,20 @@ async fn measure_disk(
     Ok(by_pod)
 }
 
+/// What the volumes of a pod take of the disk. They are removed soon after its end, unlike its logs.
+pub(super) async fn measure_volumes(
+    data_dir: &DataDir,
+    pod: &Arc<Object>,
+    resource: StarvedResource,
+) -> PodUsage {
+    let folders =
+        BoundPod::parse(pod).map(|bound| volumes::disk_folders(data_dir, &bound)).unwrap_or_default();
+    let measure = move || folders.iter().map(|folder| disk_usage(folder)).sum::<DiskUsage>();
+    let used = spawn_blocking(measure).await.unwrap_or_default();
+    let total = if matches!(resource, StarvedResource::Inodes) { used.inodes } else { used.bytes };
+    PodUsage { total, ..PodUsage::default() }
+}
+
 /// A pod's volumes on the disk, its logs, and these writable layers of its containers.
 pub(super) async fn pod_disk_usage(
     data_dir: &DataDir,
@@ -101,10 +115,7 @@ fn add_container_usage(usage: &mut PodUsage, container: &str, used: u64) {
 
 /// The usage of all volumes together, and of each container's logs.
 fn measure_folders(volumes: &[PathBuf], logs: &Path) -> (DiskUsage, Vec<(String, DiskUsage)>) {
-    let mut total = DiskUsage::default();
-    for volume in volumes {
-        total += disk_usage(volume);
-    }
+    let total = volumes.iter().map(|volume| disk_usage(volume)).sum();
     let folders = std::fs::read_dir(logs).into_iter().flatten().flatten();
     let logs =
         folders.map(|folder| (folder.file_name().to_string_lossy().into_owned(), disk_usage(&folder.path())));

@@ -21,6 +21,9 @@ const TRIVIAL_BYTES: i128 = 1 << 20;
 const TRIVIAL_INODES: i128 = 100;
 /// Beside an oversized claim, a pod matters if it uses one part in so many of the threshold.
 const THRESHOLD_PARTS: i128 = 10;
+/// The logs and temporary files of a pod that behaves stay below this.
+const USUAL_BYTES: i128 = 64 << 20;
+const USUAL_INODES: i128 = 10_000;
 
 /// The usage of one resource by a pod, in total and by container.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -61,6 +64,17 @@ pub(crate) fn frees_room(
         _ => 0,
     };
     pod.usage.is_none_or(|usage| usage >= least)
+}
+
+/// Whether a pod has a part in the shortage of a disk, and so goes before the kept data of deleted claims. It would take
+/// their room too. No other pod is evicted to save that data.
+pub(crate) fn fills_disk(shortage: &ResourceShortage, pod: &EvictionCandidate) -> bool {
+    let part = shortage.threshold.value() / THRESHOLD_PARTS;
+    let least = match shortage.signal {
+        EvictionSignal::NodeFsInodes => part.clamp(TRIVIAL_INODES, USUAL_INODES),
+        _ => part.clamp(TRIVIAL_BYTES, USUAL_BYTES),
+    };
+    !pod.is_critical && pod.usage.is_some_and(|usage| usage - pod.request >= least)
 }
 
 /// A pod with its request and usage.
@@ -192,6 +206,23 @@ mod tests {
             default/a: The node was low on resource: pids. Threshold quantity: 1638, available: 7. 
         "#]]
         .assert_eq(&output);
+    }
+
+    #[test]
+    fn only_a_pod_that_fills_the_disk_goes_before_kept_data() {
+        let fills = |shortage: &ResourceShortage, usage: u64, request: u64, is_critical| {
+            let usage = Some(usage.into());
+            let pod = EvictionCandidate { usage, request: request.into(), is_critical, ..Default::default() };
+            fills_disk(shortage, &pod)
+        };
+        let large = shortage(EvictionSignal::NodeFs, "10Gi", "9Gi");
+        assert!(fills(&large, 300 * MIB, 0, false));
+        assert!(!fills(&large, 50 * MIB, 0, false), "logs");
+        assert!(!fills(&large, 300 * MIB, 1024 * MIB, false), "within its request");
+        assert!(!fills(&large, 300 * MIB, 0, true), "it is never evicted");
+        assert!(fills(&shortage(EvictionSignal::NodeFs, "20Mi", "1Mi"), 5 * MIB, 0, false));
+        let inodes = shortage(EvictionSignal::NodeFsInodes, "1M", "7");
+        assert_eq!([500, 20_000].map(|usage| fills(&inodes, usage, 0, false)), [false, true]);
     }
 
     #[test]

@@ -10,9 +10,12 @@ use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::io::{StreamReader, SyncIoBridge};
+use tokio_util::sync::CancellationToken;
+use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status, Streaming};
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time::rfc3339;
+use xebec_node_rpc::RESUMES_HEADER;
 use xebec_node_rpc::v1::folders_server::Folders;
 use xebec_node_rpc::v1::{
     ExportFolderRequest, FindDataRequest, FindDataResponse, FromWorker, ImportFolderRequest,
@@ -26,6 +29,7 @@ use super::unavailable;
 use crate::pod::volumes::VolumeError;
 use crate::volume_backups::BackupJobs;
 use crate::volume_folders::VolumeFolders;
+use crate::volume_folders::imports::ImportOutcome;
 use crate::volume_folders::store::VolumeFolder;
 
 /// The messages that wait for the tunnel.
@@ -109,7 +113,17 @@ impl Folders for FolderService {
     ) -> Result<Response<Self::ExportStream>, Status> {
         let volume = request.into_inner().volume;
         let folders = self.folders.clone();
-        Ok(answer_with(|parts| async move { folders.export(&volume, PartWriter(parts)).await }))
+        let runtime = self.backups.runtime.clone();
+        let cancel = CancellationToken::new();
+        let running = cancel.clone().drop_guard();
+        let parts = answer_with(|parts| async move {
+            folders.export(&volume, &*runtime, PartWriter(parts), &cancel).await
+        });
+        // The caller may leave before the first part, while the files are being copied.
+        let cancel_when_dropped = move |_: &_| {
+            let _held = &running;
+        };
+        Ok(parts.map(|parts| parts.inspect(cancel_when_dropped).boxed()))
     }
 
     async fn import(
@@ -120,8 +134,14 @@ impl Folders for FolderService {
         let first = parts.message().await?.unwrap_or_default();
         let more = parts.map(|part| part.map(|part| part.data).map_err(io::Error::other));
         let archive = SyncIoBridge::new(StreamReader::new(stream::iter([Ok(first.data)]).chain(more)));
-        Box::pin(self.folders.clone().import(&first.volume, archive)).await.map_err(refusal)?;
-        Ok(Response::new(ImportVolumeResponse {}))
+        match Box::pin(self.folders.clone().import(&first.volume, archive)).await.map_err(refusal)? {
+            ImportOutcome::Done => Ok(Response::new(ImportVolumeResponse {})),
+            ImportOutcome::Measured { size_bytes } => Err(Status::resource_exhausted(format!(
+                "its {} MiB fit on the node only without the kept data of deleted claims: import it again, which \
+                 removes the oldest",
+                size_bytes.div_ceil(1 << 20)
+            ))),
+        }
     }
 
     async fn send(
@@ -131,9 +151,9 @@ impl Folders for FolderService {
         let mut requests = request.into_inner();
         let first = requests.message().await?.unwrap_or_default();
         let folders = self.folders.clone();
-        Ok(answer_with(|answers| async move {
-            folders.send_folder(&first.volume, until_error(requests), &answers).await
-        }))
+        Ok(offer_to_resume(answer_with(|answers| async move {
+            folders.send_folder(first, until_error(requests), &answers).await
+        })))
     }
 
     async fn receive(
@@ -145,9 +165,9 @@ impl Folders for FolderService {
         let volume = Object::from_json(&first.volume)
             .map_err(|error| Status::invalid_argument(format!("volume: {error}")))?;
         let folders = self.folders.clone();
-        Ok(answer_with(|answers| async move {
-            folders.receive_folder(&volume, first.needs_new_image, until_error(parts), &answers).await
-        }))
+        Ok(offer_to_resume(answer_with(|answers| async move {
+            folders.receive_folder(&volume, first, until_error(parts), &answers).await
+        })))
     }
 
     async fn run_job(
@@ -188,6 +208,11 @@ where
         async { task.await.map_err(unavailable).and_then(|outcome| outcome.map_err(refusal)).err() };
     let end = stream::once(failure).filter_map(|failure| ready(failure.map(Err)));
     Response::new(ReceiverStream::new(answers).map(Ok).chain(end).boxed())
+}
+
+fn offer_to_resume<T>(mut response: Response<T>) -> Response<T> {
+    response.metadata_mut().insert(RESUMES_HEADER, MetadataValue::from_static("true"));
+    response
 }
 
 fn until_error<T: Send + 'static>(messages: Streaming<T>) -> BoxStream<'static, T> {

@@ -7,20 +7,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use tokio::fs::File;
-use tokio::sync::OwnedMutexGuard;
 use tokio::time::timeout;
 use xebec_apimachinery::object::Object;
 use xebec_model::storage::uses_volume;
 use xebec_node_rpc::v1::worker_job::Task;
 use xebec_node_rpc::v1::{BackupTask, JobResult, JobStep, StepOutcome, ToWorker, WorkerJob, to_worker};
-use xebec_runtime::PodPause;
 use xebec_volume_backup::WorkerChannel;
 
 use super::BackupJobs;
 use super::hooks::{self, HookPhase};
 use super::leader_link::{LeaderLink, WorkerEvent};
 use crate::pod::volumes::holds::{HoldAccess, VolumeHold};
+use crate::volume_folders::writer_pause::WriterPause;
 
 struct BackupSteps<'a> {
     jobs: &'a BackupJobs,
@@ -28,9 +26,7 @@ struct BackupSteps<'a> {
     pause_limit: Duration,
     /// Those whose post hooks are still to run.
     hooked_pods: Vec<Arc<Object>>,
-    pause: Option<PodPause>,
-    /// No pod gets the volumes during the pause.
-    turns: Vec<OwnedMutexGuard<()>>,
+    pause: Option<WriterPause>,
 }
 
 impl BackupJobs {
@@ -46,7 +42,6 @@ impl BackupJobs {
             pause_limit: Duration::from_millis(task.pause_limit_millis.into()),
             hooked_pods: Vec::new(),
             pause: None,
-            turns: Vec::new(),
         };
         for source in &mut task.sources {
             tracing::info!(volume = source.volume, "backing up a volume");
@@ -76,7 +71,7 @@ impl BackupSteps<'_> {
             // The guard ends a pause at its limit, unless it is killed.
             let patience = if self.pause.is_some() { self.pause_limit * 2 } else { Duration::MAX };
             let Ok(event) = timeout(patience, leader.relay(&mut worker)).await else {
-                self.pause.iter().for_each(PodPause::thaw);
+                self.pause.iter().for_each(WriterPause::thaw);
                 continue;
             };
             let step = match event? {
@@ -100,24 +95,15 @@ impl BackupSteps<'_> {
                 hooks::run_all(&**runtime, &self.hooked_pods, HookPhase::Pre).await
             }
             JobStep::PausePods => {
-                self.turns = folders.pod_volumes.take_turns(&self.holds).await;
-                let mut writers = folders.pod_volumes.find_writers(&self.holds)?;
-                writers.retain(|uid| runtime.sandbox(uid).is_some_and(|sandbox| !sandbox.stopped));
-                if !writers.is_empty() {
-                    self.pause = Some(runtime.pause_pods(writers, self.pause_limit).await?);
-                }
-                for device in self.holds.iter().filter_map(|hold| hold.raw_device.as_ref()) {
-                    File::open(device).await?.sync_all().await?;
-                }
+                let pause =
+                    WriterPause::begin(&folders.pod_volumes, &**runtime, &self.holds, self.pause_limit);
+                self.pause = Some(pause.await?);
                 Ok(())
             }
-            JobStep::ResumePods => {
-                let _turns = std::mem::take(&mut self.turns);
-                match self.pause.take() {
-                    Some(pause) => Ok(pause.end().await?),
-                    None => Ok(()),
-                }
-            }
+            JobStep::ResumePods => match self.pause.take() {
+                Some(pause) => Ok(pause.end().await?),
+                None => Ok(()),
+            },
             JobStep::RunPostHooks => {
                 let pods = std::mem::take(&mut self.hooked_pods);
                 hooks::run_all(&**runtime, &pods, HookPhase::Post).await

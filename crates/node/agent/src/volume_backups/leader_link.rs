@@ -15,8 +15,10 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
 const LEFT: &str = "the leader has ended the job";
 
 pub(super) struct LeaderLink {
-    pub(super) requests: BoxStream<'static, ToWorker>,
-    pub(super) answers: mpsc::Sender<FromWorker>,
+    requests: BoxStream<'static, ToWorker>,
+    answers: mpsc::Sender<FromWorker>,
+    /// The calls to the storage that the leader has not answered yet.
+    open_calls: usize,
 }
 
 /// A message of the worker that is for the agent.
@@ -26,6 +28,10 @@ pub(super) enum WorkerEvent {
 }
 
 impl LeaderLink {
+    pub(super) fn new(requests: BoxStream<'static, ToWorker>, answers: mpsc::Sender<FromWorker>) -> Self {
+        Self { requests, answers, open_calls: 0 }
+    }
+
     pub(super) async fn receive_job(&mut self) -> Result<WorkerJob> {
         match self.requests.next().await.context(LEFT)?.message {
             Some(to_worker::Message::Job(job)) => Ok(job),
@@ -40,9 +46,9 @@ impl LeaderLink {
     pub(super) async fn relay(&mut self, worker: &mut WorkerChannel) -> Result<WorkerEvent> {
         loop {
             let message = tokio::select! {
-                request = self.requests.next() => {
+                request = self.next_request() => {
                     // If the worker has ended, its last message says why.
-                    let _ = worker.sender.send(request.context(LEFT)?).await;
+                    let _ = worker.sender.send(request?).await;
                     continue;
                 }
                 message = worker.messages.next() => message.context("the worker process has ended early")??,
@@ -53,12 +59,31 @@ impl LeaderLink {
                 progress @ Some(Message::DoneBytes(_)) => {
                     drop(self.answers.try_send(FromWorker { message: progress }))
                 }
-                Some(call @ Message::Call(_)) => self.send(call).await?,
+                Some(call @ Message::Call(_)) => {
+                    self.send(call).await?;
+                    self.open_calls += 1;
+                }
                 Some(Message::Step(step)) => return Ok(WorkerEvent::Step(step.try_into()?)),
                 Some(Message::Result(result)) => return Ok(WorkerEvent::Done(result)),
                 Some(Message::Failure(cause)) => bail!(cause),
             }
         }
+    }
+
+    async fn next_request(&mut self) -> Result<ToWorker> {
+        let request = self.requests.next().await.context(LEFT)?;
+        if matches!(request.message, Some(to_worker::Message::Answer(_))) {
+            self.open_calls = self.open_calls.saturating_sub(1);
+        }
+        Ok(request)
+    }
+
+    /// Drops the answers for a worker that has failed. The next one would take them for its own.
+    pub(super) async fn forget_worker(&mut self) -> Result<()> {
+        while self.open_calls > 0 {
+            self.next_request().await?;
+        }
+        Ok(())
     }
 
     /// Has the leader take a step.

@@ -15,6 +15,14 @@ use super::BackupJobs;
 use super::leader_link::{LeaderLink, WorkerEvent};
 use crate::pod::volumes::local_disk::{self, NewImage};
 
+/// A disk with less room than this after a failed copy is taken for its cause.
+const FULL_MARGIN_BYTES: u64 = 4 << 20;
+
+/// The failure of a copy that has filled the node's disk.
+#[derive(Debug, thiserror::Error)]
+#[error("{0:#}")]
+struct DiskFilled(anyhow::Error);
+
 impl BackupJobs {
     pub(super) async fn restore(
         &self,
@@ -28,19 +36,42 @@ impl BackupJobs {
             return Ok(());
         };
         tracing::info!(volume = name, order_id, "restoring a volume");
-        let size_bytes = if is_local_disk(&volume) {
-            local_disk::size_bytes(&volume)
-        } else {
-            task.backup.as_ref().map_or(0, |backup| backup.size_bytes)
-        };
-        Box::pin(self.folders.make_room_for(size_bytes)).await?;
+        let size_bytes = task.backup.as_ref().map_or(0, |backup| backup.size_bytes);
         job.task = Some(Task::Restore(task));
+        if is_local_disk(&volume) {
+            Box::pin(self.folders.make_room_for(local_disk::size_bytes(&volume))).await?;
+            return Box::pin(self.attempt_restore(leader, job, &volume, &order_id)).await;
+        }
+        // The size counts holes too. So kept folders go only once the files have not fitted beside them.
+        let outcome = Box::pin(self.attempt_restore(leader, job.clone(), &volume, &order_id)).await;
+        if !outcome.as_ref().is_err_and(|error| error.is::<DiskFilled>()) {
+            return outcome;
+        }
+        leader.forget_worker().await?;
+        Box::pin(self.folders.make_room_for(size_bytes)).await?;
+        if self.folders.eviction.check_disk_room(self.folders.root(), size_bytes).is_err() {
+            return outcome;
+        }
+        Box::pin(self.attempt_restore(leader, job, &volume, &order_id)).await
+    }
+
+    async fn attempt_restore(
+        &self,
+        leader: &mut LeaderLink,
+        job: WorkerJob,
+        volume: &Object,
+        order_id: &str,
+    ) -> Result<()> {
+        let name = volume.name();
         let run = |scratch: PathBuf| async move {
-            let copy = Box::pin(self.build_folder(leader, job, &volume, &scratch)).await?;
+            let copy = Box::pin(self.build_folder(leader, job, volume, &scratch)).await.map_err(|error| {
+                let has_room = self.folders.eviction.check_disk_room(&scratch, FULL_MARGIN_BYTES).is_ok();
+                if has_room { error } else { DiskFilled(error).into() }
+            })?;
             leader.take_step(JobStep::CloseVolume).await?;
-            leader.while_present(Box::pin(self.folders.wait_for_closed(&name, &order_id))).await??;
+            leader.while_present(Box::pin(self.folders.wait_for_closed(name, order_id))).await??;
             let permission = leader.take_step(JobStep::ReplaceVolume);
-            Box::pin(self.folders.adopt_restored(&name, &order_id, &copy, permission)).await
+            Box::pin(self.folders.adopt_restored(name, order_id, &copy, permission)).await
         };
         self.folders.with_scratch(run).await
     }

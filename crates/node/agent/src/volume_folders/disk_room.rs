@@ -5,6 +5,7 @@
 
 use std::io;
 
+use xebec_runtime::DiskUsage;
 use xebec_volume_records::local_disk::FolderContent;
 
 use super::VolumeFolders;
@@ -21,11 +22,7 @@ impl VolumeFolders {
             self.disk_room.send_if_modified(|room| std::mem::replace(room, DiskRoom::Unsupported) != *room);
             return Ok(());
         }
-        let lacking_bytes = self.lacking_bytes();
-        // Kept folders do not go for a disk that would not fit anyway.
-        if lacking_bytes > 0 && lacking_bytes <= i128::from(self.kept_image_bytes(inventory)) {
-            self.make_room(|| self.lacking_bytes() > 0).await?;
-        }
+        self.make_room(|| DiskUsage::from_bytes(self.lacking_bytes())).await?;
         let usable_bytes = self.usable_bytes().map_err(VolumeError::at(self.root()))?;
         // An undo can give a volume an image that is larger than what the scheduler subtracts for it.
         let counted_bytes = |disk: &LocalVolume| {
@@ -41,9 +38,20 @@ impl VolumeFolders {
     }
 
     /// How much more the promised disks need than is free.
-    fn lacking_bytes(&self) -> i128 {
+    fn lacking_bytes(&self) -> u64 {
         // Measured first: an image that is reserved meanwhile must not count twice.
-        let Ok(usable_bytes) = self.usable_bytes() else { return 0 };
+        let usable_bytes = self.usable_bytes();
+        let deficit_bytes = self.eviction.lacking_disk_bytes(self.root(), 0);
+        match (self.promised_bytes(), usable_bytes, deficit_bytes) {
+            (promised @ 1.., Ok(usable), Ok(deficit)) => {
+                promised.saturating_add(deficit).saturating_sub(usable)
+            }
+            _ => 0,
+        }
+    }
+
+    /// What the images of this node's disks are still to take.
+    fn promised_bytes(&self) -> u64 {
         let missing_bytes = |disk: &LocalVolume| {
             let reserved = self.reserved_bytes(&disk.folder());
             // Without an image, the volume waits for a kept folder, or its data is lost.
@@ -52,7 +60,7 @@ impl VolumeFolders {
             }
             (disk.capacity_bytes - i128::from(reserved)).max(0)
         };
-        self.disks().iter().map(missing_bytes).sum::<i128>() - i128::from(usable_bytes)
+        self.disks().iter().map(missing_bytes).sum::<i128>().try_into().unwrap_or(u64::MAX)
     }
 
     fn kept_image_bytes(&self, inventory: &FolderInventory) -> u64 {

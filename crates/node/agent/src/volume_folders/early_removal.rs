@@ -1,49 +1,43 @@
 //! Removes kept folders before their time: when the disk is short, and when a copy of a volume needs their room.
+//! [`choose_removals`] decides which ones.
 
 use std::collections::HashSet;
-use std::io;
 
-use tokio::runtime::Handle;
 use tokio::time::timeout;
 use xebec_files::create_folder;
-use xebec_runtime::disk_usage;
+use xebec_runtime::{DiskUsage, disk_usage};
 
 use super::plan::FolderStep;
+use super::removal_choice::choose_removals;
 use super::store::{FolderOwner, VolumeFolder};
-use super::{RETRY_INTERVAL, VolumeFolders, blocking};
+use super::{RETRY_INTERVAL, VolumeFolders};
 use crate::pod::volumes::VolumeError;
 
 impl VolumeFolders {
     /// For a copy whose size is known. Nothing goes for one that would not fit anyway.
     pub(crate) async fn make_room_for(&self, size_bytes: u64) -> Result<(), VolumeError> {
         create_folder(self.root())?;
-        let usable_bytes = self.eviction.usable_disk_bytes(self.root())?;
-        if size_bytes < usable_bytes {
-            return Ok(());
-        }
-        let inventory = self.take_inventory(self.cached_volumes()).await?;
-        let paths = Vec::from_iter(inventory.dispensable().into_iter().map(|folder| self.store.path(folder)));
-        let kept_bytes: u64 = blocking(move || Ok(paths.iter().map(|it| disk_usage(it).bytes).sum())).await?;
-        if size_bytes >= usable_bytes + kept_bytes {
-            return Ok(());
-        }
-        self.make_room(|| self.eviction.check_disk_room(self.root(), size_bytes).is_err()).await
+        // A copy fits only if something is left.
+        let needed_bytes = size_bytes.saturating_add(1);
+        let lacking = || self.eviction.lacking_disk_bytes(self.root(), needed_bytes).unwrap_or_default();
+        self.make_room(|| DiskUsage::from_bytes(lacking())).await
     }
 
-    /// For a blocking thread, before each piece of a copy of unknown size. Fails like a full disk.
-    pub(super) fn provide_room_blocking(&self) -> io::Result<()> {
-        let check_room = || self.eviction.check_disk_room(self.root(), 0);
-        if check_room().is_ok() {
-            return Ok(());
-        }
-        Handle::current().block_on(self.make_room(|| check_room().is_err())).map_err(io::Error::other)?;
-        check_room()
+    /// What a copy could take if all kept folders went.
+    pub(super) async fn room_without_kept(&self) -> Result<u64, VolumeError> {
+        let kept: DiskUsage = self.measure_dispensable().await?.into_iter().map(|(_, size)| size).sum();
+        let deficit_bytes = self.eviction.lacking_disk_bytes(self.root(), 0)?;
+        Ok((self.eviction.usable_disk_bytes(self.root())? + kept.bytes).saturating_sub(deficit_bytes))
     }
 
-    /// Removes kept folders, the oldest first, for as long as the disk `is_short`. Needs no master, since a full disk
-    /// may have stopped it.
-    pub(crate) async fn make_room(&self, is_short: impl Fn() -> bool) -> Result<(), VolumeError> {
-        if !is_short() || !self.list().await?.iter().any(|folder| folder.is_kept) {
+    pub(crate) async fn has_kept_folders(&self) -> Result<bool, VolumeError> {
+        Ok(self.list().await?.iter().any(|folder| folder.is_kept))
+    }
+
+    /// Removes kept folders for as long as they can free what is `lacking`. Needs no master, since a full disk may have
+    /// stopped it.
+    pub(crate) async fn make_room(&self, lacking: impl Fn() -> DiskUsage) -> Result<(), VolumeError> {
+        if lacking() == DiskUsage::default() || !self.has_kept_folders().await? {
             return Ok(());
         }
         // An undo may have happened while the agent was down.
@@ -51,18 +45,38 @@ impl VolumeFolders {
         let mut tried = HashSet::new();
         let mut outcome = Ok(());
         loop {
-            // A removal can take minutes, in which an undo may ask for the next folder.
+            let mut kept = self.measure_dispensable().await?;
+            // A measurement or a removal can take minutes, in which an undo may ask for the next folder.
             let _turn = self.turn.lock().await;
             let inventory = self.take_inventory(self.cached_volumes()).await?;
-            let oldest = inventory.dispensable().into_iter().find(|it| !tried.contains(&it.volume));
-            let Some(folder) = oldest else { return outcome };
-            if !is_short() {
-                return outcome;
-            }
+            let dispensable = HashSet::<&VolumeFolder>::from_iter(inventory.dispensable());
+            kept.retain(|(folder, _)| dispensable.contains(folder) && !tried.contains(&folder.volume));
+            let sizes = Vec::from_iter(kept.iter().map(|(_, size)| *size));
+            let Some(&first) = choose_removals(lacking(), &sizes).first() else { return outcome };
+            let (folder, _) = kept.swap_remove(first);
             tried.insert(folder.volume.clone());
-            self.report_early_removal(folder);
-            outcome = outcome.and(self.execute(FolderStep::Remove(folder.clone())).await);
+            self.report_early_removal(&folder);
+            outcome = outcome.and(self.execute(FolderStep::Remove(folder)).await);
         }
+    }
+
+    /// The folders that may go, the oldest first, each with what its removal frees.
+    async fn measure_dispensable(&self) -> Result<Vec<(VolumeFolder, DiskUsage)>, VolumeError> {
+        let mut known = self.kept_sizes.lock().await;
+        let inventory = self.take_inventory(self.cached_volumes()).await?;
+        let mut measured = Vec::new();
+        for folder in inventory.dispensable() {
+            let path = self.store.path(folder);
+            let size = match known.get(folder) {
+                Some(size) => *size,
+                // Only the link would go.
+                None if path.is_symlink() => DiskUsage::default(),
+                None => self.on_disk(move |_| Ok(disk_usage(&path))).await?,
+            };
+            measured.push((folder.clone(), size));
+        }
+        *known = measured.iter().cloned().collect();
+        Ok(measured)
     }
 
     fn report_early_removal(&self, folder: &VolumeFolder) {

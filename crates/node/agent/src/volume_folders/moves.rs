@@ -2,27 +2,32 @@
 //!
 //! Neither part decides which copy is valid. The source changes no file, and is set aside once the volume has left
 //! this node. The target puts a whole copy in place, where it is an orphan until the volume names this node.
+//!
+//! After an interruption, the target lists what its copy has, and the source sends only the rest.
 
-use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use std::{fs, io};
 
 use futures::{Stream, StreamExt as _};
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 use xebec_apimachinery::object::Object;
 use xebec_file_tree::{TreeReceiver, TreeSender};
+use xebec_files::create_folder;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_node_rpc::v1::{
-    ReceiveFolderRequest, ReceiveFolderResponse, SendFolderRequest, SendFolderResponse, TreeChanges,
+    CopyInventory, ReceiveFolderRequest, ReceiveFolderResponse, SendFolderRequest, SendFolderResponse,
+    TreeChanges,
 };
 use xebec_runtime::disk_usage;
 use xebec_volume_records::local_disk::{FolderContent, IMAGE_FILE};
 
+use super::arrivals::ArrivalAttempt;
 use super::plan::{FolderInventory, FolderStep, LocalVolume};
 use super::store::{FolderOwner, VolumeFolder};
 use super::{VolumeFolders, blocking};
@@ -35,21 +40,14 @@ const QUEUED_PARTS: usize = 4;
 /// How often the source shows that it still waits for pods, and so notices a leader that has left.
 const WAITING_INTERVAL: Duration = Duration::from_secs(1);
 
-/// For each volume that is being received, the number of its newest attempt. An older one may have older data.
-#[derive(Default)]
-pub(super) struct NewestArrivals(Mutex<HashMap<String, u64>>);
-
-impl NewestArrivals {
-    fn all(&self) -> MutexGuard<'_, HashMap<String, u64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// One attempt to receive a volume.
 struct FolderArrival<'a> {
-    newest: &'a NewestArrivals,
+    attempt: ArrivalAttempt<'a>,
     volume: LocalVolume,
-    number: u64,
+    /// What the volume takes of the source's disk.
+    total_bytes: u64,
+    /// The source waits for the inventory of the copy.
+    resumes: bool,
 }
 
 impl FolderArrival<'_> {
@@ -62,8 +60,7 @@ impl FolderArrival<'_> {
         inventory: &'a FolderInventory,
     ) -> Result<Option<&'a VolumeFolder>, VolumeError> {
         let name = &self.volume.name;
-        let is_newest = self.newest.all().get(name) == Some(&self.number);
-        if !is_newest || inventory.volumes.iter().any(|own| own.name == *name) {
+        if self.attempt.outdated.is_cancelled() || inventory.volumes.iter().any(|own| own.name == *name) {
             return Err(VolumeError::OutdatedMove(name.clone()));
         }
         let Some(earlier) = inventory.find_in_place(name) else { return Ok(None) };
@@ -76,27 +73,29 @@ impl FolderArrival<'_> {
     }
 }
 
-impl Drop for FolderArrival<'_> {
-    fn drop(&mut self) {
-        self.newest.all().retain(|_, number| *number != self.number);
-    }
-}
-
 impl VolumeFolders {
-    /// Makes a pass for each request.
+    /// Makes a pass for each request without an inventory.
     pub(crate) async fn send_folder(
         &self,
-        volume: &str,
+        first: SendFolderRequest,
         mut requests: impl Stream<Item = SendFolderRequest> + Unpin,
         answers: &mpsc::Sender<SendFolderResponse>,
     ) -> Result<(), VolumeError> {
-        let volume = self.client.get(VOLUMES, "", volume).await?;
+        let volume = self.client.get(VOLUMES, "", &first.volume).await?;
         self.pod_volumes.check_not_held(&volume).await?;
         let folder = self.pod_volumes.provide_folder(&volume)?;
         let measured = folder.clone();
         let total_bytes = blocking(move || Ok(disk_usage(&measured).bytes)).await?;
         let mut sender = TreeSender::new(&folder, total_bytes);
+        if first.resumes {
+            let size = SendFolderResponse { changes: None, total_bytes };
+            answers.send(size).await.map_err(|_| VolumeError::OutdatedMove(first.volume))?;
+        }
         while let Some(request) = requests.next().await {
+            if let Some(part) = request.inventory {
+                sender.learn(part)?;
+                continue;
+            }
             tracing::info!(volume = volume.name(), request.is_last, "sending a pass over a volume");
             if request.is_last {
                 Box::pin(self.prepare_last_pass(volume.name(), answers)).await?;
@@ -136,47 +135,97 @@ impl VolumeFolders {
     pub(crate) async fn receive_folder(
         &self,
         volume: &Object,
-        needs_new_image: bool,
+        first: ReceiveFolderRequest,
         parts: impl Stream<Item = ReceiveFolderRequest> + Unpin,
         answers: &mpsc::Sender<ReceiveFolderResponse>,
     ) -> Result<(), VolumeError> {
         let outdated = || VolumeError::OutdatedMove(volume.name().to_owned());
         let local =
             self.read_volume(volume).ok_or_else(|| VolumeError::ForeignFolder(volume.name().to_owned()))?;
-        let arrival = FolderArrival { newest: &self.arrivals, volume: local, number: rand::random() };
-        self.arrivals.all().insert(volume.name().to_owned(), arrival.number);
-        let mut parts = parts.peekable();
-        let total_bytes = Pin::new(&mut parts).peek().await.ok_or_else(outdated)?.total_bytes;
-        if needs_new_image && total_bytes > local_disk::size_bytes(volume) {
-            return Err(VolumeError::FilesDoNotFit(total_bytes.div_ceil(1 << 20)));
-        }
-        self.sweep_once().await;
-        Box::pin(self.prepare_arrival(&arrival, total_bytes)).await?;
-        let receive = async |scratch: PathBuf| {
-            let copy = if needs_new_image {
-                let image = Box::pin(NewImage::mount(volume, &scratch, &self.eviction)).await?;
-                let files = match self.write_parts(parts, &image.mount_point, answers).await {
-                    Err(error)
-                        if error.kind() == io::ErrorKind::StorageFull
-                            && self.eviction.check_disk_room(self.root(), 0).is_ok() =>
-                    {
-                        return Err(VolumeError::FilesDoNotFit(total_bytes.div_ceil(1 << 20)));
-                    }
-                    written => written?.ok_or_else(outdated)?,
-                };
-                image.finish(files).await?
-            } else {
-                self.write_parts(parts, &scratch, answers).await?.ok_or_else(outdated)?
-            };
-            Box::pin(self.put_in_place(&copy, &arrival)).await
+        let attempt = self.arrivals.begin(volume.name()).await;
+        let mut parts = parts.take_until(Box::pin(attempt.outdated.clone().cancelled_owned())).peekable();
+        let total_bytes = match first.resumes {
+            true => first.total_bytes,
+            false => Pin::new(&mut parts).peek().await.ok_or_else(outdated)?.total_bytes,
         };
-        self.with_scratch(receive).await?;
-        answers.send(ReceiveFolderResponse {}).await.map_err(|_| outdated())
+        let arrival = FolderArrival { attempt, volume: local, total_bytes, resumes: first.resumes };
+        self.sweep_once().await;
+        if first.needs_new_image {
+            Box::pin(self.receive_into_image(volume, &arrival, parts, answers)).await?;
+        } else {
+            Box::pin(self.receive_files(&arrival, parts, answers)).await?;
+        }
+        answers.send(ReceiveFolderResponse::default()).await.map_err(|_| outdated())
+    }
+
+    /// Only an interruption leaves the copy for the next attempt.
+    async fn receive_files(
+        &self,
+        arrival: &FolderArrival<'_>,
+        parts: impl Stream<Item = ReceiveFolderRequest> + Unpin,
+        answers: &mpsc::Sender<ReceiveFolderResponse>,
+    ) -> Result<(), VolumeError> {
+        let name = &arrival.volume.name;
+        let remove_copy = || {
+            let name = name.clone();
+            self.on_disk(move |store| store.remove_arriving(&name))
+        };
+        if !arrival.resumes {
+            remove_copy().await?;
+        }
+        let place = self.store.arriving(name);
+        let receive = async {
+            let measured = place.clone();
+            let present_bytes = blocking(move || Ok(disk_usage(&measured).bytes)).await?;
+            Box::pin(self.prepare_arrival(arrival, present_bytes)).await?;
+            create_folder(&place)?;
+            let copy = self.write_parts(arrival, parts, &place, answers).await?;
+            let copy = copy.ok_or_else(|| VolumeError::OutdatedMove(name.clone()))?;
+            Box::pin(self.put_in_place(&copy, arrival)).await
+        };
+        let outcome = receive.await;
+        if !matches!(outcome, Err(VolumeError::OutdatedMove(_) | VolumeError::Api(_)))
+            && let Err(error) = remove_copy().await
+        {
+            tracing::warn!(%error, "failed to remove what a move has left");
+        }
+        outcome
+    }
+
+    /// Each attempt begins with an empty image.
+    async fn receive_into_image(
+        &self,
+        volume: &Object,
+        arrival: &FolderArrival<'_>,
+        parts: impl Stream<Item = ReceiveFolderRequest> + Unpin,
+        answers: &mpsc::Sender<ReceiveFolderResponse>,
+    ) -> Result<(), VolumeError> {
+        let too_large = || VolumeError::FilesDoNotFit(arrival.total_bytes.div_ceil(1 << 20));
+        if arrival.total_bytes > local_disk::size_bytes(volume) {
+            return Err(too_large());
+        }
+        Box::pin(self.prepare_arrival(arrival, 0)).await?;
+        let receive = async |scratch: PathBuf| {
+            let image = Box::pin(NewImage::mount(volume, &scratch, &self.eviction)).await?;
+            let files = match self.write_parts(arrival, parts, &image.mount_point, answers).await {
+                Err(error)
+                    if error.kind() == io::ErrorKind::StorageFull
+                        && self.eviction.check_disk_room(self.root(), 0).is_ok() =>
+                {
+                    return Err(too_large());
+                }
+                written => written?.ok_or_else(|| VolumeError::OutdatedMove(volume.name().to_owned()))?,
+            };
+            let copy = image.finish(files).await?;
+            Box::pin(self.put_in_place(&copy, arrival)).await
+        };
+        self.with_scratch(receive).await
     }
 
     /// Returns the folder with the copy, or `None` if the parts end before the last pass does.
     async fn write_parts(
         &self,
+        arrival: &FolderArrival<'_>,
         mut parts: impl Stream<Item = ReceiveFolderRequest> + Unpin,
         place: &Path,
         answers: &mpsc::Sender<ReceiveFolderResponse>,
@@ -185,12 +234,20 @@ impl VolumeFolders {
         let writer = CopyWriter {
             eviction: self.eviction.clone(),
             root: self.root().to_owned(),
+            inventory_for_bytes: arrival.resumes.then_some(arrival.total_bytes),
             parts: queued,
             answers: answers.clone(),
+            outdated: arrival.attempt.outdated.clone(),
         };
         let place = place.to_owned();
         let copy = spawn_blocking(move || writer.write(&place));
-        while let Some(part) = parts.next().await {
+        loop {
+            // The writer may fail while the source waits for its inventory.
+            let part = tokio::select! {
+                part = parts.next() => part,
+                () = queue.closed() => None,
+            };
+            let Some(part) = part else { break };
             let is_end = part.is_last && part.changes.as_ref().is_some_and(|changes| changes.ends_pass);
             if queue.send(part).await.is_err() || is_end {
                 break;
@@ -200,19 +257,20 @@ impl VolumeFolders {
         copy.await?
     }
 
-    /// Refuses what would otherwise fail only after the pods have stopped.
+    /// Refuses what would otherwise fail only after the pods have stopped. The copy has `present_bytes` already.
     async fn prepare_arrival(
         &self,
         arrival: &FolderArrival<'_>,
-        total_bytes: u64,
+        present_bytes: u64,
     ) -> Result<(), VolumeError> {
         arrival.find_replaced(&self.take_inventory(self.fetch_volumes().await?).await?)?;
         if arrival.volume.owner.content == FolderContent::Files {
-            return self.make_room_for(total_bytes).await;
+            return self.make_room_for(arrival.total_bytes.saturating_sub(present_bytes)).await;
         }
-        let image_bytes = arrival.volume.capacity_bytes.try_into().unwrap_or(u64::MAX);
-        self.make_room_for(image_bytes).await?;
-        Ok(self.eviction.check_disk_room(self.root(), image_bytes)?)
+        let image_bytes: u64 = arrival.volume.capacity_bytes.try_into().unwrap_or(u64::MAX);
+        let missing_bytes = image_bytes.saturating_sub(present_bytes);
+        self.make_room_for(missing_bytes).await?;
+        Ok(self.eviction.check_disk_room(self.root(), missing_bytes)?)
     }
 
     async fn put_in_place(&self, copy: &Path, arrival: &FolderArrival<'_>) -> Result<(), VolumeError> {
@@ -239,13 +297,22 @@ struct CopyWriter {
     eviction: EvictionConfig,
     /// The folder of the volumes, whose disk must not fill up.
     root: PathBuf,
+    /// The size of the volume, if its source waits for an inventory.
+    inventory_for_bytes: Option<u64>,
     parts: mpsc::Receiver<ReceiveFolderRequest>,
     answers: mpsc::Sender<ReceiveFolderResponse>,
+    outdated: CancellationToken,
 }
 
 impl CopyWriter {
     fn write(mut self, place: &Path) -> io::Result<Option<PathBuf>> {
         let mut receiver = TreeReceiver::new(place)?;
+        if let Some(total_bytes) = self.inventory_for_bytes {
+            match receiver.send_inventory(total_bytes, &mut |part| self.answer(Some(part))) {
+                Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(None),
+                sent => sent?,
+            }
+        }
         while let Some(ReceiveFolderRequest { changes, is_last, .. }) = self.parts.blocking_recv() {
             let changes = changes.unwrap_or_default();
             let ends_pass = changes.ends_pass;
@@ -254,10 +321,19 @@ impl CopyWriter {
             if ends_pass && is_last {
                 return receiver.finish().map(Some);
             }
-            if ends_pass && self.answers.blocking_send(ReceiveFolderResponse {}).is_err() {
+            if ends_pass && self.answer(None).is_err() {
                 break;
             }
         }
         Ok(None)
+    }
+
+    /// A leader that has vanished reads no answer, and must not hold up the next attempt.
+    fn answer(&self, inventory: Option<CopyInventory>) -> io::Result<()> {
+        let send = self.outdated.run_until_cancelled(self.answers.send(ReceiveFolderResponse { inventory }));
+        match Handle::current().block_on(send) {
+            Some(Ok(())) => Ok(()),
+            _ => Err(io::ErrorKind::BrokenPipe.into()),
+        }
     }
 }

@@ -6,7 +6,8 @@
 //!   .kept/VOLUME/          the data of a deleted claim
 //!   .kept/.owners/VOLUME   its record, with the time of the deletion
 //!   .kept/VOLUME.replaced-ORDER/   what a restore has replaced
-//!   .incoming/             the unfinished copies of moves, imports, backups and restores
+//!   .incoming/             the unfinished copies of imports, exports, backups and restores
+//!   .arriving/VOLUME/      that of a move, which outlives the agent
 //! ```
 //!
 //! A record is outside its folder, because databases want an empty one. It is written before a folder arrives, and
@@ -25,6 +26,7 @@ use crate::host_mounts;
 
 const OWNERS: &str = ".owners";
 const KEPT: &str = ".kept";
+const ARRIVING: &str = ".arriving";
 
 /// The claim whose data a folder has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -134,6 +136,25 @@ impl FolderStore {
     /// Removes the unfinished copies of an earlier agent.
     pub(super) fn remove_incoming(&self) -> io::Result<()> {
         host_mounts::unmount_and_remove(&self.root.join(INCOMING))
+    }
+
+    /// Where the copy of a volume grows while it moves to this node.
+    pub(super) fn arriving(&self, volume: &str) -> PathBuf {
+        assert!(is_volume_name(volume), "only the folders of volumes are touched");
+        self.root.join(ARRIVING).join(volume)
+    }
+
+    /// The volumes that have such a copy.
+    pub(super) fn list_arriving(&self) -> io::Result<Vec<String>> {
+        let mut volumes = Vec::new();
+        for entry in if_found(fs::read_dir(self.root.join(ARRIVING)))?.into_iter().flatten() {
+            volumes.extend(entry?.file_name().into_string().ok().filter(|name| is_volume_name(name)));
+        }
+        Ok(volumes)
+    }
+
+    pub(super) fn remove_arriving(&self, volume: &str) -> io::Result<()> {
+        host_mounts::unmount_and_remove(&self.arriving(volume))
     }
 
     /// Sets the folder of a deleted claim aside. It is removed instead if the disk is too full even for that, or if its

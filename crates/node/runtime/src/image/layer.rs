@@ -13,17 +13,21 @@ mod layer_dir;
 mod tar_reader;
 #[cfg(test)]
 mod tests;
+mod volume_archive;
+mod volume_attributes;
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
 use tokio_util::sync::CancellationToken;
+use xebec_file_tree::remove_tree;
 use xebec_files::rename_durably;
 
 pub(super) use self::decompress::{ADMINISTRATOR, decompress, is_compressed};
 use self::error::LayerError;
 pub(super) use self::layer_dir::{LayerDir, MAX_DEPTH, is_opaque, is_whiteout};
+pub use self::volume_archive::{ArchiveRoom, unpack_volume};
 use super::Digest;
 use super::digest::HashingStream;
 use crate::disk::HeadroomReader;
@@ -65,38 +69,6 @@ pub(super) fn unpack_until(
     Ok(UnpackedLayer { digest: compressed.finish().1, diff_id })
 }
 
-/// Unpacks the tar archive of a volume, compressed or not, into the empty directory `dir`.
-///
-/// # Errors
-/// If the archive is damaged or ends early, after a cancellation, and the first error of `check_room`, which is called
-/// every few megabytes.
-pub fn unpack_volume(
-    source: impl Read,
-    dir: &Path,
-    tenant: &str,
-    cancel: &CancellationToken,
-    check_room: &dyn Fn() -> io::Result<()>,
-) -> io::Result<()> {
-    let mut plain = decompress(source, tenant, cancel)?;
-    let guarded = CheckedReader { source: &mut plain, check: check_room };
-    extract::extract_volume(BufReader::with_capacity(BUFFER_BYTES, guarded), dir, check_room)?;
-    // The checksum of a compressed archive is at its end.
-    io::copy(&mut plain, &mut io::sink())?;
-    Ok(rustix::fs::syncfs(File::open(dir)?)?)
-}
-
-struct CheckedReader<'a, R> {
-    source: R,
-    check: &'a dyn Fn() -> io::Result<()>,
-}
-
-impl<R: Read> Read for CheckedReader<'_, R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        (self.check)()?;
-        self.source.read(buffer)
-    }
-}
-
 /// Moves a verified layer into the store. If a concurrent pull or import was faster, its copy stays,
 /// since a container may have mounted it.
 pub(super) fn publish_layer(partial: &Path, target: &Path) -> io::Result<()> {
@@ -107,5 +79,5 @@ pub(super) fn publish_layer(partial: &Path, target: &Path) -> io::Result<()> {
             renamed => return renamed,
         }
     }
-    std::fs::remove_dir_all(partial)
+    remove_tree(partial)
 }

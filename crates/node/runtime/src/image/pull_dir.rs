@@ -8,6 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
+use xebec_file_tree::remove_tree;
 
 use super::{Digest, ImageStore};
 use crate::RuntimeError;
@@ -35,6 +36,14 @@ impl PullDir {
 
     pub(super) fn path(&self) -> &Path {
         self.dir.path()
+    }
+}
+
+impl Drop for PullDir {
+    fn drop(&mut self) {
+        // `TempDir` would recurse. The next pull removes what stays.
+        self.dir.disable_cleanup(true);
+        let _ = remove_tree(self.dir.path());
     }
 }
 
@@ -71,7 +80,7 @@ impl ImageStore {
         for path in dirs {
             if let Ok(dir) = File::open(&path)
                 && dir.try_lock().is_ok()
-                && let Err(error) = xebec_files::if_found(fs::remove_dir_all(&path))
+                && let Err(error) = xebec_files::if_found(remove_tree(&path))
             {
                 tracing::warn!(path = %path.display(), %error, "cannot remove the files of an interrupted pull");
             }

@@ -24,6 +24,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg};
+use xebec_file_tree::remove_tree;
 use xebec_files::{AtomicFile, PRIVATE_MODE, write_without_sync};
 
 use super::folder_layer::folder_layer_id;
@@ -185,7 +186,7 @@ impl ImageStore {
     pub(super) fn clear_tmp(&self) -> Result<(), RuntimeError> {
         self.remove_abandoned_pulls()?;
         for path in self.files("tmp")?.into_iter().filter(|path| !is_pull_dir(path) && path.is_dir()) {
-            fs::remove_dir_all(&path).map_err(|error| RuntimeError::io_at("removing", &path, error))?;
+            remove_tree(&path).map_err(|error| RuntimeError::io_at("removing", &path, error))?;
         }
         Ok(())
     }
@@ -314,7 +315,7 @@ impl ImageStore {
         }
         drop(leases);
         for path in &unused {
-            fs::remove_dir_all(path).map_err(|error| RuntimeError::io_at("removing", path, error))?;
+            remove_tree(path).map_err(|error| RuntimeError::io_at("removing", path, error))?;
         }
         Ok(!blobs.is_empty() || !unused.is_empty())
     }

@@ -10,9 +10,9 @@ use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 
 use crate::RuntimeError;
+use crate::descriptor_path::descriptor_path;
 use crate::shim::frame::{Frame, FrameDecoder, FrameKind, MAX_FRAME_BYTES, encode};
 use crate::shim::protocol::{Request, RequestEnvelope, Response, SOCKET};
-use crate::tree_walk::descriptor_path;
 
 /// The timeout for responses. Starting a container takes longest. On a slow disk, it can succeed
 /// after the timeout.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use xebec_file_tree::remove_tree;
 
 use super::client::ShimConnection;
 use super::image_leases::lease_owner;
@@ -160,5 +161,5 @@ fn remove_all_but_record(dir: &Path) -> Result<(), RuntimeError> {
 }
 
 pub(super) fn remove_dir(dir: &Path) -> Result<(), RuntimeError> {
-    if_found("removing", dir, fs::remove_dir_all(dir)).map(drop)
+    if_found("removing", dir, remove_tree(dir)).map(drop)
 }

@@ -7,9 +7,9 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use rustix::fs::{XattrFlags, getxattr, setxattr};
+use xebec_file_tree::visit_tree;
 
 use crate::image::c_string;
-use crate::walk_tree;
 
 const ATTRIBUTE: &CStr = c"security.selinux";
 const MAX_LABEL_BYTES: usize = 4096;
@@ -31,7 +31,7 @@ pub(crate) fn relabel_tree(root: &Path, label: &str) -> io::Result<()> {
     if current.is_some_and(|current| write_label(root, &current).is_err_and(|error| is_fixed(&error))) {
         return Ok(());
     }
-    walk_tree(root, &|path| {
+    visit_tree(root, &|path| {
         write_label(path, label).or_else(|error| if is_fixed(&error) { Ok(()) } else { Err(error) })
     })
 }

@@ -1,12 +1,13 @@
 //! Handles the exit of helpers, containers and commands.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
 use jiff::Timestamp;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use xebec_file_tree::remove_tree;
 
 use super::container::ShimContainer;
 use super::fdpass;
@@ -94,7 +95,7 @@ impl ShimServer {
         VolumeStaging::new(&paths.staging).clear();
         for folder in [paths.bundle, paths.libcontainer.join(id)] {
             // Leftovers are removed with the sandbox's directory.
-            let _ = fs::remove_dir_all(folder);
+            let _ = remove_tree(&folder);
         }
         self.hierarchies
             .remove(&self.config.container_cgroup(id))

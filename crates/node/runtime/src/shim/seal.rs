@@ -10,8 +10,8 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
+use crate::descriptor_path::descriptor_path;
 use crate::mount_api::read_only_clone;
-use crate::tree_walk::descriptor_path;
 
 /// The path by which a child of this process runs the sealed executable.
 pub(crate) fn sealed_executable() -> io::Result<PathBuf> {

@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 
 use nix::mount::{MntFlags, umount2};
 
+use crate::descriptor_path::descriptor_path;
 use crate::mount_api::{attach, make_slave};
-use crate::tree_walk::descriptor_path;
 
 /// The staging directory of a container.
 pub(super) struct VolumeStaging {

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use rustix::fs::SeekFrom;
 use rustix::io::Errno;
 use xebec_node_rpc::v1::tree_change::Change;
-use xebec_node_rpc::v1::{CloseFile, FileBlock, FileRange, OpenFile, open_file};
+use xebec_node_rpc::v1::{BlockHash, CloseFile, FileBlock, FileRange, OpenFile, open_file};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::batch::ChangeBatch;
@@ -44,7 +44,7 @@ impl BlockSize {
 pub(super) struct SentFile {
     version: Option<FileVersion>,
     /// Those with data, in their order.
-    blocks: Box<[SentBlock]>,
+    blocks: Vec<SentBlock>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -55,6 +55,11 @@ struct SentBlock {
 }
 
 impl SentFile {
+    /// Notes the next block that the receiver has from an earlier sender.
+    pub(super) fn add_block(&mut self, BlockHash { offset, hash }: BlockHash) {
+        self.blocks.push(SentBlock { offset, hash });
+    }
+
     /// `block_size` must be the same in each call.
     pub(super) fn update(
         &mut self,
@@ -71,7 +76,8 @@ impl SentFile {
         let size_bytes = entry.metadata.size();
         let file = entry.open_content(File::options().read(true))?;
         batch.push(Change::OpenFile(OpenFile { file: Some(place) }))?;
-        self.blocks = send_blocks(&file, size_bytes, block_size, &self.blocks, batch)?.into();
+        self.blocks = send_blocks(&file, size_bytes, block_size, &self.blocks, batch)?;
+        self.blocks.shrink_to_fit();
         self.version = version;
         batch.push(Change::CloseFile(CloseFile { size_bytes, attributes: Some(attributes::read(entry)?) }))
     }
@@ -85,21 +91,56 @@ fn send_blocks(
     batch: &mut ChangeBatch<'_>,
 ) -> io::Result<Vec<SentBlock>> {
     let mut comparison = BlockComparison { block_bytes, earlier, blocks: Vec::with_capacity(earlier.len()) };
+    read_data(file, size_bytes, |offset, chunk| {
+        let data_bytes = comparison.send_chunk(offset, chunk, batch)?;
+        batch.count_visited(data_bytes)?;
+        Ok(data_bytes > 0)
+    })?;
+    // The new size cuts off the blocks beyond it.
+    comparison.clear_before(size_bytes, batch)?;
+    Ok(comparison.blocks)
+}
+
+/// Calls `add` for each block that has data, in their order.
+pub(super) fn hash_blocks(
+    entry: &TreeEntry,
+    block_size: BlockSize,
+    mut add: impl FnMut(BlockHash) -> io::Result<()>,
+) -> io::Result<()> {
+    let file = entry.open_content(File::options().read(true))?;
+    read_data(&file, entry.metadata.size(), |offset, chunk| {
+        let mut has_data = false;
+        for (start, data) in data_blocks(chunk, block_size.0) {
+            has_data = true;
+            add(BlockHash { offset: offset + start as u64, hash: xxh3_64(data) })?;
+        }
+        Ok(has_data)
+    })
+}
+
+/// Passes the chunks of a file to `take`, with their offsets. After one in which that finds no data, holes are skipped.
+fn read_data(
+    file: &File,
+    size_bytes: u64,
+    mut take: impl FnMut(u64, &[u8]) -> io::Result<bool>,
+) -> io::Result<()> {
     let mut buffer = vec![0; size_bytes.min(CHUNK_BYTES) as usize];
     let mut offset = 0;
     while offset < size_bytes {
         let length = (size_bytes - offset).min(CHUNK_BYTES) as usize;
-        let chunk = read_chunk(file, offset, &mut buffer[..length])?;
-        let data_bytes = comparison.send_chunk(offset, chunk, batch)?;
-        batch.count_visited(data_bytes)?;
+        let has_data = take(offset, read_chunk(file, offset, &mut buffer[..length])?)?;
         offset += CHUNK_BYTES;
-        if data_bytes == 0 {
+        if !has_data {
             offset = find_data(file, offset)?.unwrap_or(size_bytes);
         }
     }
-    // The new size cuts off the blocks beyond it.
-    comparison.clear_before(size_bytes, batch)?;
-    Ok(comparison.blocks)
+    Ok(())
+}
+
+/// The blocks of a chunk that are not all zeros, each with its start.
+fn data_blocks(chunk: &[u8], block_bytes: u64) -> impl Iterator<Item = (usize, &[u8])> {
+    let starts = (0..).step_by(block_bytes as usize);
+    starts.zip(chunk.chunks(block_bytes as usize)).filter(|(_, data)| **data != ZEROS[..data.len()])
 }
 
 /// Compares a file with what the receiver has of it, from its start to its end.
@@ -117,12 +158,8 @@ impl BlockComparison<'_> {
         let mut data_bytes = 0;
         // Neighbors are sent as one.
         let mut changed: Vec<Range<usize>> = Vec::new();
-        for (index, data) in chunk.chunks(self.block_bytes as usize).enumerate() {
-            if data == &ZEROS[..data.len()] {
-                continue;
-            }
+        for (start, data) in data_blocks(chunk, self.block_bytes) {
             data_bytes += data.len() as u64;
-            let start = index * self.block_bytes as usize;
             let block = SentBlock { offset: offset + start as u64, hash: xxh3_64(data) };
             self.clear_before(block.offset, batch)?;
             if self.take_earlier_if(|known| known.offset == block.offset) != Some(block) {

@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::Status;
+use tonic::{Code, Status};
 use xebec_client::{ListParams, Patch, call_error};
 use xebec_files::AtomicFile;
 use xebec_json::json;
@@ -21,6 +21,7 @@ use xebec_model::storage::{SELECTED_NODE, uses_claim};
 use xebec_model::{node, pod};
 use xebec_rpc::v1::volumes_client::VolumesClient;
 use xebec_rpc::v1::{ExportVolumeRequest, ImportVolumeRequest};
+use xebec_volume_rules::backup_policy::{BACKUP_PAUSE_SECONDS, pause_limit};
 
 use super::parse_claim_name;
 use crate::output::Output;
@@ -75,10 +76,10 @@ async fn download(session: &Session, args: &ExportVolumeArgs, out: &mut Output) 
     let request = ExportVolumeRequest { namespace: session.namespace.clone(), claim: claim.clone() };
     let mut volumes = VolumesClient::new(session.client.patient(None).channel().await?);
     let mut parts = volumes.export(request).await.map_err(explain)?.into_inner();
-    // It is only for the warning, so a user may lack the right.
-    let pods = session.client.list(pod::KIND, &session.namespace, &ListParams::default()).await;
-    if let Some(user) = pods.iter().flat_map(|pods| &pods.items).find(|pod| uses_claim(pod, claim)) {
-        out.note(format!("Warning: pod {} may be writing: stop a database before its export", user.name()))?;
+    if let Some(pod) = find_unpaused_pod(session, claim).await {
+        out.note(format!(
+            "Warning: the claim's {BACKUP_PAUSE_SECONDS} is 0, so pod {pod} may write during the export"
+        ))?;
     }
     let progress = out.progress();
     let mut total_bytes = 0;
@@ -95,9 +96,36 @@ async fn download(session: &Session, args: &ExportVolumeArgs, out: &mut Output) 
     Ok(out.note(format!("persistentvolumeclaim/{claim} exported ({})", HumanBytes(total_bytes)))?)
 }
 
+/// It is only for a warning, so a user may lack the right to list pods.
+async fn find_unpaused_pod(session: &Session, name: &str) -> Option<String> {
+    let claim = session.client.get(CLAIMS, &session.namespace, name).await.ok()?;
+    if pause_limit(&claim) != Ok(Duration::ZERO) {
+        return None;
+    }
+    let pods = session.client.list(pod::KIND, &session.namespace, &ListParams::default()).await.ok()?;
+    pods.items.iter().find(|pod| uses_claim(pod, name)).map(|pod| pod.name().to_owned())
+}
+
 pub(super) async fn import(session: &Session, args: &ImportVolumeArgs, out: &mut Output) -> Result<()> {
-    let mut archive = open_archive(&args.archive).await?;
+    let archive = open_archive(&args.archive).await?;
     provide_volume(session, &args.claim, args.node.as_deref()).await?;
+    let mut outcome = upload(session, args, archive, out).await?;
+    // The node has only measured the archive, since kept folders must go for it. A pipe cannot be read again.
+    let is_measured = outcome.as_ref().is_err_and(|status| status.code() == Code::ResourceExhausted);
+    if is_measured && args.archive != Path::new("-") && args.archive.is_file() {
+        outcome = upload(session, args, open_archive(&args.archive).await?, out).await?;
+    }
+    let total_bytes = outcome.map_err(explain)?;
+    Ok(out.line(format!("persistentvolumeclaim/{} imported ({})", args.claim, HumanBytes(total_bytes)))?)
+}
+
+/// Returns the size of the archive, or the cluster's refusal.
+async fn upload(
+    session: &Session,
+    args: &ImportVolumeArgs,
+    mut archive: Box<dyn AsyncRead + Send + Unpin>,
+    out: &mut Output,
+) -> Result<Result<u64, Status>> {
     let mut volumes = VolumesClient::new(session.client.patient(None).channel().await?);
     let (parts, queued) = mpsc::channel(1);
     let progress = out.progress();
@@ -122,10 +150,12 @@ pub(super) async fn import(session: &Session, args: &ImportVolumeArgs, out: &mut
         }
         anyhow::Ok(())
     };
-    let call = async { volumes.import(ReceiverStream::new(queued)).await.map_err(explain) };
-    tokio::try_join!(call, send)?;
+    let answer = tokio::select! {
+        answer = volumes.import(ReceiverStream::new(queued)) => answer,
+        Err(error) = send => return Err(error),
+    };
     progress.finish();
-    Ok(out.line(format!("persistentvolumeclaim/{} imported ({})", args.claim, HumanBytes(total_bytes)))?)
+    Ok(answer.map(|_| total_bytes))
 }
 
 async fn open_archive(path: &Path) -> Result<Box<dyn AsyncRead + Send + Unpin>> {

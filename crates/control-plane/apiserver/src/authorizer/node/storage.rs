@@ -9,6 +9,7 @@ use xebec_state::State;
 use xebec_volume_records::local_disk::{awaits_format, has_disk_on};
 use xebec_volume_records::local_path::{LOCAL_PATH_NODE, local_path_node_label, node_label};
 use xebec_volume_records::replicated::{HAS_COPY, copy_label, is_replicated};
+use xebec_volume_records::volume_move::MOVE_TO;
 
 use super::{AccessRequest, pods_naming};
 use crate::store::{codec, lookup};
@@ -25,18 +26,22 @@ pub(super) fn uses_claim(state: &State, node: &str, namespace: &str, name: &str)
 }
 
 /// Decides a request for PersistentVolumes. A node patches a volume to report that it is formatted, and deletes one to
-/// report that its folder is gone. It updates a replicated one to commit its record.
+/// report that its folder is gone. It updates a replicated one to commit its record. It reads one that moves to it,
+/// to learn whether its unfinished copy is still needed.
 pub(super) fn allows_volume(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
     let label = local_path_node_label(node);
     let volume = || lookup::find(state, VOLUMES, request.namespace, request.name);
     let is_own = |volume: &Object| node_label(volume) == label;
     let has_copy = |volume: &Object| is_replicated(volume) && has_disk_on(volume, node);
+    let is_arriving = |volume: &Object| volume.annotation(MOVE_TO) == Some(node);
     match request.verb {
         "list" | "watch" => {
             request.requires_label(LOCAL_PATH_NODE, &label)
                 || request.requires_label(&copy_label(node), HAS_COPY)
         }
-        "get" => volume().is_some_and(|it| is_own(&it) || has_copy(&it) || uses_volume(state, node, &it)),
+        "get" => volume().is_some_and(|it| {
+            is_own(&it) || has_copy(&it) || is_arriving(&it) || uses_volume(state, node, &it)
+        }),
         "update" => volume().is_some_and(|volume| has_copy(&volume)),
         "patch" => volume().is_some_and(|volume| is_own(&volume) && awaits_format(&volume)),
         "delete" => volume().is_some_and(|volume| is_own(&volume) && awaits_deletion(&volume)),

@@ -2,9 +2,10 @@
 
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::Streaming;
+use tonic::{Response, Streaming};
 use xebec_apimachinery::object::Object;
 use xebec_apiserver::Outbound;
+use xebec_node_rpc::RESUMES_HEADER;
 use xebec_node_rpc::v1::folders_client::FoldersClient;
 use xebec_node_rpc::v1::{
     ReceiveFolderRequest, ReceiveFolderResponse, SendFolderRequest, SendFolderResponse,
@@ -34,9 +35,21 @@ struct NodeCall<Q, A> {
     node: String,
     requests: mpsc::Sender<Q>,
     answers: Streaming<A>,
+    /// Whether the node can go on with an earlier attempt. An agent of release 0.4.0 cannot.
+    resumes: bool,
 }
 
 impl<Q, A> NodeCall<Q, A> {
+    fn new(
+        node: &str,
+        requests: mpsc::Sender<Q>,
+        call: Result<Response<Streaming<A>>, tonic::Status>,
+    ) -> Result<Self, MoveError> {
+        let response = call.map_err(|status| MoveError::on_node(node, &status))?;
+        let resumes = response.metadata().contains_key(RESUMES_HEADER);
+        Ok(Self { node: node.to_owned(), requests, answers: response.into_inner(), resumes })
+    }
+
     async fn send(&mut self, request: Q) -> Result<(), MoveError> {
         let sent = tokio::select! {
             sent = self.requests.send(request) => sent.is_ok(),
@@ -72,26 +85,44 @@ impl FolderTransfer {
     ) -> Result<Self, MoveError> {
         let source = folder_node(volume).unwrap_or_default();
         let target = folder_node(planned).unwrap_or_default();
+        let first =
+            SendFolderRequest { volume: volume.name().to_owned(), resumes: true, ..Default::default() };
+        let (passes, stream) = start_with(first);
+        let call = FoldersClient::new(outbound.node_channel(source).await?).send(stream).await;
+        let mut source = NodeCall::new(source, passes, call)?;
+        let total_bytes = if source.resumes { source.receive().await?.total_bytes } else { 0 };
+
         let (parts, stream) = start_with(ReceiveFolderRequest {
             volume: planned.to_json().into(),
             needs_new_image: is_local_disk(planned) && !is_local_disk(volume),
+            resumes: source.resumes,
+            total_bytes,
             ..Default::default()
         });
-        let answers = FoldersClient::new(outbound.node_channel(target).await?).receive(stream).await;
-        let answers = answers.map_err(|status| MoveError::on_node(target, &status))?.into_inner();
-        let target = NodeCall { node: target.to_owned(), requests: parts, answers };
+        let call = FoldersClient::new(outbound.node_channel(target).await?).receive(stream).await;
+        let target = NodeCall::new(target, parts, call)?;
+        let mut transfer = Self { source, target, pass: None };
+        if transfer.source.resumes && transfer.target.resumes {
+            transfer.copy_inventory().await?;
+        }
+        Ok(transfer)
+    }
 
-        let (passes, stream) =
-            start_with(SendFolderRequest { volume: volume.name().to_owned(), is_last: false });
-        let answers = FoldersClient::new(outbound.node_channel(source).await?).send(stream).await;
-        let answers = answers.map_err(|status| MoveError::on_node(source, &status))?.into_inner();
-        let source = NodeCall { node: source.to_owned(), requests: passes, answers };
-        Ok(Self { source, target, pass: None })
+    /// Tells the source what the target has from an earlier attempt.
+    async fn copy_inventory(&mut self) -> Result<(), MoveError> {
+        loop {
+            let part = self.target.receive().await?.inventory.ok_or_else(|| self.target.explain(None))?;
+            let is_last = part.is_last;
+            self.source.send(SendFolderRequest { inventory: Some(part), ..Default::default() }).await?;
+            if is_last {
+                return Ok(());
+            }
+        }
     }
 
     pub(super) async fn begin_pass(&mut self, is_last: bool) -> Result<(), MoveError> {
         assert!(self.pass.is_none(), "a pass is copied to its end");
-        let pass = SendFolderRequest { volume: String::new(), is_last };
+        let pass = SendFolderRequest { is_last, ..Default::default() };
         self.source.send(pass.clone()).await?;
         self.pass = Some(pass);
         Ok(())

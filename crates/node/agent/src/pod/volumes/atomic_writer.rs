@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use jiff::Timestamp;
 use nix::unistd::geteuid;
+use xebec_file_tree::remove_tree;
 use xebec_files::if_found;
 
 use super::visible_files::{self, DATA_LINK};
@@ -131,11 +132,7 @@ fn remove_old_versions(dir: &Path, current: &str) -> io::Result<()> {
 }
 
 fn remove(path: &Path) -> io::Result<()> {
-    match if_found(path.symlink_metadata())? {
-        Some(metadata) if metadata.is_dir() => fs::remove_dir_all(path),
-        Some(_) => fs::remove_file(path),
-        None => Ok(()),
-    }
+    if_found(remove_tree(path)).map(drop)
 }
 
 #[cfg(test)]

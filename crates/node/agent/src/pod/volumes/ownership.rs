@@ -6,8 +6,8 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::Path;
 
 use xebec_apimachinery::object::Object;
+use xebec_file_tree::visit_tree;
 use xebec_model::pod;
-use xebec_runtime::walk_tree;
 
 use super::error::VolumeError;
 use super::fs_group::{FOLDER_BITS, fs_group};
@@ -32,7 +32,7 @@ fn assign_tree(root: &Path, group: u32, trusts_root: bool) -> io::Result<()> {
     if trusts_root && is_assigned(&fs::metadata(root)?, group) {
         return Ok(());
     }
-    walk_tree(root, &|path| assign(path, group))
+    visit_tree(root, &|path| assign(path, group))
 }
 
 fn assign(path: &Path, group: u32) -> io::Result<()> {

@@ -1,4 +1,4 @@
-//! Decompresses gzip and zstd, which it detects by the first bytes.
+//! Decompresses gzip and zstd, which it detects by the first bytes. Zeros may follow either, as bsdtar and tapes add them.
 //!
 //! A zstd frame chooses the size of its decoder's window: a few kilobytes can fill 128 MiB, the most that
 //! libzstd allows. Large windows therefore share one budget in the process.
@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 use std::thread;
 use std::time::Duration;
 
+use flate2::bufread::GzDecoder;
 use tokio_util::sync::CancellationToken;
 use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 use zstd::zstd_safe::{DCtx, InBuffer, OutBuffer, get_error_name};
@@ -55,13 +56,57 @@ pub(in crate::image) fn decompress<'a>(
     source.by_ref().take(4).read_to_end(&mut start)?;
     let whole = io::Cursor::new(start.clone()).chain(source);
     let source: Box<dyn Read + 'a> = if is_gzip(&start) {
-        Box::new(flate2::bufread::MultiGzDecoder::new(whole))
+        Box::new(GzipReader { member: Some(GzDecoder::new(whole)) })
     } else if is_zstd(&start) {
         Box::new(ZstdReader::new(whole, &WINDOW_BUDGET, tenant, cancel.clone()))
     } else {
         Box::new(whole)
     };
     Ok(CancelableReader { source, cancel })
+}
+
+/// Reads to the end, and fails at any other byte than zero.
+pub(super) fn skip_zeros(source: &mut impl BufRead) -> io::Result<()> {
+    loop {
+        let available = source.fill_buf()?;
+        if available.iter().any(|byte| *byte != 0) {
+            return Err(LayerError::DataAfterEnd.into());
+        }
+        match available.len() {
+            0 => return Ok(()),
+            length => source.consume(length),
+        }
+    }
+}
+
+/// Between two members or frames: whether no further one follows. None begins with a zero.
+fn has_ended(source: &mut impl BufRead) -> io::Result<bool> {
+    if source.fill_buf()?.first().is_some_and(|byte| *byte != 0) {
+        return Ok(false);
+    }
+    skip_zeros(source).map(|()| true)
+}
+
+struct GzipReader<R> {
+    /// `None` after the last one.
+    member: Option<GzDecoder<R>>,
+}
+
+impl<R: BufRead> Read for GzipReader<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while let Some(member) = &mut self.member {
+            let length = member.read(buffer)?;
+            if length > 0 || buffer.is_empty() {
+                return Ok(length);
+            }
+            if has_ended(member.get_mut())? {
+                self.member = None;
+            } else {
+                self.member = self.member.take().map(|ended| GzDecoder::new(ended.into_inner()));
+            }
+        }
+        Ok(0)
+    }
 }
 
 struct CancelableReader<'a, R> {
@@ -129,11 +174,11 @@ impl<R: BufRead> Read for ZstdReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let mut output = OutBuffer::around(buffer);
         while output.pos() == 0 && output.capacity() > 0 {
-            let mut input = InBuffer::around(self.source.fill_buf()?);
-            let is_at_end = input.src.is_empty();
-            if is_at_end && self.is_between_frames {
+            if self.is_between_frames && has_ended(&mut self.source)? {
                 break;
             }
+            let mut input = InBuffer::around(self.source.fill_buf()?);
+            let is_at_end = input.src.is_empty();
             let expected_bytes = self.decoder.decompress_stream(&mut output, &mut input);
             let consumed_bytes = input.pos();
             self.source.consume(consumed_bytes);

@@ -9,6 +9,8 @@ use super::tar_reader::MAX_HEADER_BYTES;
 pub(super) enum LayerError {
     #[error("the tar archive is truncated")]
     Truncated,
+    #[error("the archive goes on after its end: unpack all its parts, and make one archive of them")]
+    DataAfterEnd,
     #[error("a tar header has an invalid {0}")]
     InvalidHeader(&'static str),
     #[error("a tar header is longer than {} MiB", MAX_HEADER_BYTES >> 20)]

@@ -15,14 +15,15 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{self, AtFlags, FileType, Gid, Mode, OFlags, Timespec, Timestamps, Uid, XattrFlags};
 use rustix::io::Errno;
+use xebec_file_tree::remove_tree;
 
-use super::LayerError;
 use super::layer_dir::{
     LayerDir, LayerSummary, bounded_path, forget_implied, is_whiteout, make_opaque, note_implied, open_folder,
 };
 use super::tar_reader::{EntryKind, TarEntry, TarReader};
+use super::{LayerError, volume_attributes};
+use crate::descriptor_path::descriptor_path;
 use crate::disk::check_disk_headroom;
-use crate::tree_walk::descriptor_path;
 
 /// The entries and implied folders of one layer.
 pub(super) const MAX_FILES: u64 = 5_000_000;
@@ -34,60 +35,28 @@ const OPAQUE_MARKER: &str = ".wh..wh..opq";
 const MAX_TIME: (i64, i64) = (9_223_372_036, 854_775_807);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum ArchiveUse {
+pub(super) enum ArchiveUse {
     Layer,
     Volume,
 }
 
 pub(super) fn extract(source: impl BufRead, dir: &Path, max_files: u64) -> io::Result<()> {
-    let extractor =
-        extract_entries(source, dir, max_files, ArchiveUse::Layer, &|| check_disk_headroom(dir, 0))?;
-    extractor.dir.note_summary(extractor.summary)
-}
-
-/// No digest tells whether such an archive is whole, so it needs the mark of its end.
-pub(super) fn extract_volume(
-    source: impl BufRead,
-    dir: &Path,
-    check_room: &dyn Fn() -> io::Result<()>,
-) -> io::Result<()> {
-    let extractor = extract_entries(source, dir, u64::MAX, ArchiveUse::Volume, check_room)?;
-    if extractor.reader.has_end_mark { Ok(()) } else { Err(LayerError::Truncated.into()) }
-}
-
-fn extract_entries<R: BufRead>(
-    source: R,
-    dir: &Path,
-    max_files: u64,
-    purpose: ArchiveUse,
-    check_room: &dyn Fn() -> io::Result<()>,
-) -> io::Result<LayerExtractor<R>> {
-    let mut extractor = LayerExtractor {
-        purpose,
-        reader: TarReader::new(source),
-        dir: LayerDir::open(dir)?,
-        summary: LayerSummary::default(),
-        files: 0,
-        max_files,
-        has_skipped_devices: false,
-    };
-    let mut current = OpenFolder::new(extractor.dir.folder(Path::new(""))?, PathBuf::new())?;
+    let mut extractor = LayerExtractor::new(source, dir, max_files, ArchiveUse::Layer)?;
+    let mut current = extractor.open_root()?;
     let mut checked_files = 0;
     while let Some(entry) = extractor.reader.next_entry()? {
         if extractor.files >= checked_files + FILES_PER_DISK_CHECK {
             checked_files = extractor.files;
-            check_room()?;
+            check_disk_headroom(dir, 0)?;
         }
-        extractor.extract_entry(&entry, &mut current).map_err(|error| {
-            io::Error::new(error.kind(), format!("{:.200}: {error}", entry.path.to_string_lossy()))
-        })?;
+        extractor.extract_named(&entry, &mut current)?;
     }
     current.restore_mtime()?;
-    Ok(extractor)
+    extractor.dir.note_summary(extractor.summary)
 }
 
 /// A folder that is being filled, with the time that it had before.
-struct OpenFolder {
+pub(super) struct OpenFolder {
     fd: OwnedFd,
     /// Has no links, so no entry in the folder can change what it refers to.
     path: PathBuf,
@@ -104,23 +73,46 @@ impl OpenFolder {
         })
     }
 
-    fn restore_mtime(&self) -> io::Result<()> {
+    pub(super) fn restore_mtime(&self) -> io::Result<()> {
         Ok(fs::futimens(&self.fd, &Timestamps { last_access: self.mtime, last_modification: self.mtime })?)
     }
 }
 
-struct LayerExtractor<R> {
+pub(super) struct LayerExtractor<R> {
     purpose: ArchiveUse,
-    reader: TarReader<R>,
+    pub(super) reader: TarReader<R>,
     dir: LayerDir,
     summary: LayerSummary,
-    files: u64,
+    pub(super) files: u64,
     max_files: u64,
     /// In a user namespace, no device can be created.
     has_skipped_devices: bool,
 }
 
 impl<R: BufRead> LayerExtractor<R> {
+    pub(super) fn new(source: R, dir: &Path, max_files: u64, purpose: ArchiveUse) -> io::Result<Self> {
+        Ok(Self {
+            purpose,
+            reader: TarReader::new(source),
+            dir: LayerDir::open(dir)?,
+            summary: LayerSummary::default(),
+            files: 0,
+            max_files,
+            has_skipped_devices: false,
+        })
+    }
+
+    pub(super) fn open_root(&self) -> io::Result<OpenFolder> {
+        OpenFolder::new(self.dir.folder(Path::new(""))?, PathBuf::new())
+    }
+
+    /// An error names the entry.
+    pub(super) fn extract_named(&mut self, entry: &TarEntry, current: &mut OpenFolder) -> io::Result<()> {
+        self.extract_entry(entry, current).map_err(|error| {
+            io::Error::new(error.kind(), format!("{:.200}: {error}", entry.path.to_string_lossy()))
+        })
+    }
+
     fn extract_entry(&mut self, entry: &TarEntry, current: &mut OpenFolder) -> io::Result<()> {
         self.count_file()?;
         let path = bounded_path(&entry.path)?;
@@ -128,7 +120,7 @@ impl<R: BufRead> LayerExtractor<R> {
             if self.purpose == ArchiveUse::Volume && entry.kind == EntryKind::Folder {
                 current.restore_mtime()?;
                 let root = self.dir.folder(Path::new(""))?;
-                set_attributes(entry, &root, OsStr::new("."))?;
+                set_attributes(entry, &root, OsStr::new("."), self.purpose)?;
                 *current = OpenFolder::new(root, PathBuf::new())?;
             }
             return Ok(());
@@ -245,7 +237,9 @@ impl<R: BufRead> LayerExtractor<R> {
                 Ok(())
             }
             (EntryKind::HardLink, Some(Errno::NOENT)) if self.has_skipped_devices => Ok(()),
-            _ => created.and_then(|()| set_attributes(entry, parent, name)),
+            // GNU tar gives only the first name the attributes, and a change of owner would clear capabilities.
+            (EntryKind::HardLink, _) if self.purpose == ArchiveUse::Volume => created,
+            _ => created.and_then(|()| set_attributes(entry, parent, name, self.purpose)),
         }
     }
 
@@ -268,39 +262,44 @@ fn replace<T>(parent: &OwnedFd, name: &OsStr, create: impl Fn() -> Result<T, Err
 
 fn remove(parent: &OwnedFd, name: &OsStr) -> io::Result<()> {
     match fs::unlinkat(parent, name, AtFlags::empty()) {
-        Err(Errno::ISDIR) => std::fs::remove_dir_all(descriptor_path(parent).join(name)),
+        Err(Errno::ISDIR) => remove_tree(&descriptor_path(parent).join(name)),
         removed => Ok(removed?),
     }
 }
 
 /// The order matters: a change of owner clears the setuid bit and the capabilities, and an ACL changes the mode.
-fn set_attributes(entry: &TarEntry, parent: &OwnedFd, name: &OsStr) -> io::Result<()> {
-    let file_type = || {
-        fs::statat(parent, name, AtFlags::SYMLINK_NOFOLLOW).map(|stat| FileType::from_raw_mode(stat.st_mode))
-    };
+fn set_attributes(entry: &TarEntry, parent: &OwnedFd, name: &OsStr, purpose: ArchiveUse) -> io::Result<()> {
     // To the kernel, the highest ID means "unchanged".
     let [uid, gid] = [entry.uid, entry.gid].map(|id| (id != u32::MAX).then_some(id));
     fs::chownat(parent, name, uid.map(Uid::from_raw), gid.map(Gid::from_raw), AtFlags::SYMLINK_NOFOLLOW)?;
-    for (key, value) in entry.records.xattrs().filter(|(key, _)| !key.starts_with(b"trusted.")) {
-        match fs::lsetxattr(
-            descriptor_path(parent).join(name),
-            OsStr::from_bytes(key),
-            value,
-            XattrFlags::empty(),
-        ) {
-            Ok(()) | Err(Errno::NOTSUP) => {}
-            // Only files and folders can have such attributes.
-            Err(Errno::PERM)
-                if key.starts_with(b"user.") && !file_type()?.is_file() && !file_type()?.is_dir() => {}
-            Err(error) => return Err(error.into()),
-        }
+    match purpose {
+        ArchiveUse::Layer => set_layer_xattrs(entry, parent, name)?,
+        ArchiveUse::Volume => volume_attributes::apply(entry, &descriptor_path(parent).join(name))?,
     }
     let may_be_symlink = matches!(entry.kind, EntryKind::Symlink | EntryKind::HardLink);
-    if !(may_be_symlink && file_type()?.is_symlink()) {
+    if !(may_be_symlink && file_type(parent, name)?.is_symlink()) {
         fs::chmodat(parent, name, Mode::from_raw_mode(entry.mode), AtFlags::empty())?;
     }
     let is_valid = ((0, 0)..=MAX_TIME).contains(&(entry.mtime.tv_sec, entry.mtime.tv_nsec));
     let time = if is_valid { entry.mtime } else { Timespec { tv_sec: 0, tv_nsec: 0 } };
     let times = Timestamps { last_access: time, last_modification: time };
     Ok(fs::utimensat(parent, name, &times, AtFlags::SYMLINK_NOFOLLOW)?)
+}
+
+fn set_layer_xattrs(entry: &TarEntry, parent: &OwnedFd, name: &OsStr) -> io::Result<()> {
+    let is_file_or_folder = || file_type(parent, name).map(|kind| kind.is_file() || kind.is_dir());
+    for (key, value) in entry.records.xattrs().filter(|(key, _)| !key.starts_with(b"trusted.")) {
+        let path = descriptor_path(parent).join(name);
+        match fs::lsetxattr(path, OsStr::from_bytes(key), value, XattrFlags::empty()) {
+            Ok(()) | Err(Errno::NOTSUP) => {}
+            // Only files and folders can have such attributes.
+            Err(Errno::PERM) if key.starts_with(b"user.") && !is_file_or_folder()? => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
+}
+
+fn file_type(parent: &OwnedFd, name: &OsStr) -> Result<FileType, Errno> {
+    fs::statat(parent, name, AtFlags::SYMLINK_NOFOLLOW).map(|stat| FileType::from_raw_mode(stat.st_mode))
 }

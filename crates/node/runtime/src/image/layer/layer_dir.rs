@@ -19,7 +19,7 @@ use rustix::io::Errno;
 use super::LayerError;
 use crate::image::rooted_dir::clean;
 
-/// Removing a tree takes a descriptor and a stack frame for each level.
+/// The search for the folder layer takes a descriptor and a stack frame for each level.
 pub(in crate::image) const MAX_DEPTH: usize = 512;
 /// The kernel's limit.
 pub(super) const MAX_PATH_BYTES: usize = 4095;

@@ -20,6 +20,7 @@ use self::header_block::{BLOCK_BYTES, HeaderBlock, until_nul};
 use self::pax::PaxRecords;
 use self::sparse::SparseMap;
 use super::LayerError;
+use super::decompress::skip_zeros;
 
 /// The limit for a long name, the PAX records or the sparse map of one entry. Go has the same.
 pub(super) const MAX_HEADER_BYTES: usize = 1 << 20;
@@ -59,7 +60,7 @@ struct HeaderExtensions {
 pub(super) struct TarReader<R> {
     source: R,
     /// What is left of the current entry, without its padding.
-    unread_bytes: u64,
+    pub(super) unread_bytes: u64,
     padding_bytes: u64,
     sparse_map: Option<SparseMap>,
     /// Whether an empty block has ended the entries.
@@ -96,6 +97,11 @@ impl<R: BufRead> TarReader<R> {
             return Err(sparse::INVALID_MAP.into());
         }
         file.set_len(map.file_bytes)
+    }
+
+    /// Reads what follows the end mark. Fails if a reader would lose any of it.
+    pub(super) fn skip_final_zeros(&mut self) -> io::Result<()> {
+        skip_zeros(&mut self.source)
     }
 
     fn next_header(&mut self) -> io::Result<Option<HeaderBlock>> {

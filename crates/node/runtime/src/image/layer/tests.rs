@@ -1,7 +1,7 @@
 //! Malformed layers fail or stay within their directory, and small ones do not multiply.
 
 use std::fs;
-use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::process::Command;
 
 use nix::unistd::{Gid, Uid};
@@ -13,31 +13,6 @@ use xebec_tests::skips::root_or_skip;
 use super::*;
 use crate::image::pack::file_header;
 use crate::image::tests::raw_tar::{RawEntry, TarDialect, pax_record};
-
-#[test]
-fn the_archive_of_a_volume_has_no_whiteouts_and_must_be_whole() {
-    let source = TempDir::new().expect("tempdir");
-    fs::write(source.path().join(".wh.file"), [0; 512]).expect("write");
-    fs::set_permissions(source.path(), fs::Permissions::from_mode(0o750)).expect("chmod");
-    let archive =
-        Command::new("tar").args(["-cf-", "."]).current_dir(source.path()).output().expect("tar").stdout;
-    let unpack = |archive: &[u8]| {
-        let copy = TempDir::new().expect("tempdir");
-        unpack_volume(archive, copy.path(), "shop", &CancellationToken::new(), &|| Ok(())).map(|()| copy)
-    };
-    let copy = unpack(&archive).expect("unpacked");
-    assert_eq!(fs::read(copy.path().join(".wh.file")).expect("a file"), [0; 512]);
-    assert_eq!(fs::metadata(copy.path()).expect("a folder").mode() & 0o777, 0o750);
-    let device = Command::new("tar").args(["-cf-", "-C", "/dev", "null"]).output().expect("tar").stdout;
-    assert!(unpack(&device).expect_err("refused").to_string().starts_with("null: a device file"));
-    // Two headers and the content: it ends between two entries.
-    for length in [0, 3 * 512] {
-        assert_eq!(
-            unpack(&archive[..length]).expect_err("refused").to_string(),
-            "the tar archive is truncated"
-        );
-    }
-}
 
 /// Unpacks entries, given as type, path and link target, next to a file that must stay untouched.
 fn unpack_entries(entries: &[(EntryType, &str, &str)]) -> io::Result<TempDir> {

@@ -13,6 +13,7 @@ use bytes::{Buf as _, Bytes};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use xebec_file_tree::remove_tree;
 
 use super::resolve::RemoteLayer;
 use crate::RuntimeError;
@@ -54,7 +55,7 @@ impl LayerUnpacker {
             // The pull may have been canceled.
             let _ = report.send(unpack_verified(source, &layer, &partial, &target, &tenant, &cancel));
             // Otherwise, an async task would delete these files when it drops the directory.
-            let _ = fs::remove_dir_all(partial);
+            let _ = remove_tree(&partial);
             drop((staging, running));
         });
         spawned.map_err(|error| RuntimeError::io("starting a thread", error))?;

@@ -11,8 +11,8 @@ use std::os::fd::OwnedFd;
 use std::path::{Component, Path, PathBuf};
 
 use super::own_dev::DEV;
+use crate::descriptor_path::descriptor_path;
 use crate::image::RootedDir;
-use crate::tree_walk::descriptor_path;
 use crate::{Mount, MountSource};
 
 /// The file systems that libcontainer mounts first.

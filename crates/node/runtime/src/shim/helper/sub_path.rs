@@ -13,8 +13,8 @@ use nix::errno::Errno;
 use nix::sys::stat::{Mode, mkdirat};
 use rustix::fs::{OFlags, ResolveFlags};
 
+use crate::descriptor_path::descriptor_path;
 use crate::image::openat2;
-use crate::tree_walk::descriptor_path;
 
 /// Links within the volume are followed. Links that lead outside, and the magic links of /proc, are
 /// rejected.

@@ -16,13 +16,14 @@ pub(crate) mod loop_device;
 mod new_image;
 mod replicated_mount;
 
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::{fs, io};
 
 use tokio::task::spawn_blocking;
 use xebec_apimachinery::object::Object;
 use xebec_client::{Client, Patch};
+use xebec_file_tree::remove_tree;
 use xebec_files::if_found;
 use xebec_json::json;
 use xebec_messages::missing_data::MissingDataCause;
@@ -152,9 +153,7 @@ impl LocalDisks {
         }
         // An interrupted import has left them.
         let unfinished = mount_point.join(INCOMING);
-        spawn_blocking(move || if_found(fs::remove_dir_all(unfinished)))
-            .await
-            .map_err(io::Error::other)??;
+        spawn_blocking(move || if_found(remove_tree(&unfinished))).await.map_err(io::Error::other)??;
         Ok(())
     }
 

@@ -35,7 +35,7 @@ impl PaxRecords {
     }
 
     /// The last value of a key. An empty one leaves the header's field in force.
-    pub(super) fn get(&self, key: &str) -> Option<&[u8]> {
+    pub(in crate::image::layer) fn get(&self, key: &str) -> Option<&[u8]> {
         let (_, value) = self.iter().filter(|(other, _)| *other == key.as_bytes()).last()?;
         (!value.is_empty()).then_some(value)
     }
