@@ -52,7 +52,7 @@ pub(crate) fn run_suite() -> ExitCode {
             a_refused_client_wakes_nothing,
             a_client_waits_until_the_program_listens,
             an_open_connection_keeps_a_stateful_set_awake,
-            the_claim_of_a_sleeper_does_not_move,
+            the_claim_of_a_sleeper_moves,
             a_mistaken_annotation_is_refused_or_reported,
             a_crowd_leaves_room_for_another_namespace,
             a_gateway_and_a_pool_address_wake_it,
@@ -231,10 +231,11 @@ fn an_open_connection_keeps_a_stateful_set_awake(demo: &Demo) {
     wait_until_asleep(demo, "statefulset/echo");
 }
 
-fn the_claim_of_a_sleeper_does_not_move(demo: &Demo) {
+fn the_claim_of_a_sleeper_moves(demo: &Demo) {
     wait_until_asleep(demo, "statefulset/echo");
-    let refusals = ["n1", "n2"].map(|node| demo.xctl(&["volume", "move", "data-echo-0", node]).err());
-    assert!(format!("{refusals:?}").contains("statefulset/echo, which is asleep"), "{refusals:?}");
+    let reports = ["n1", "n2"].map(|node| xctl(demo, &format!("volume move data-echo-0 {node}")));
+    assert!(reports[1].contains("moved to node n2"), "{reports:?}");
+    wait_until_asleep(demo, "statefulset/echo");
 }
 
 fn a_mistaken_annotation_is_refused_or_reported(demo: &Demo) {

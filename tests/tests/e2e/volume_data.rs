@@ -7,7 +7,9 @@ mod moves;
 mod pauses;
 mod raw_devices;
 mod replacements;
+mod restored_cluster;
 mod small_disks;
+mod target_faults;
 mod undo;
 
 use std::process::ExitCode;
@@ -40,9 +42,13 @@ pub(crate) fn run_suite() -> ExitCode {
             pauses::a_pause_ends_at_its_limit_and_fails_no_probe,
             pauses::a_pause_ends_with_its_agent,
             backups::a_vanished_target_is_reported_until_it_returns,
+            target_faults::a_lost_pack_is_reported_and_stored_again,
+            target_faults::a_target_that_is_handed_over_is_only_read,
+            moves::a_move_that_a_budget_holds_is_explained_and_backed_up,
             raw_devices::a_raw_device_moves_and_is_restored_away_from_its_lost_node,
             backups::a_tenant_sees_only_the_backups_of_the_own_namespace,
             undo::an_undone_scale_gets_the_kept_folders_or_the_backups_or_waits,
+            restored_cluster::a_restored_cluster_starts_on_the_newest_copies_and_only_reads_its_target,
         ],
     )
 }

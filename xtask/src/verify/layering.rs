@@ -50,6 +50,11 @@ const RESTRICTED_CRATES: &[RestrictedCrate] = &[
         reason: "a rule of volumes must not rebuild the API server or the agent; formats go to `volume-records`",
     },
     RestrictedCrate {
+        name: "backup-rules",
+        users: &["master"],
+        reason: "only the leader takes these decisions; the records are in `volume-records`",
+    },
+    RestrictedCrate {
         name: "replication",
         users: &["agent"],
         reason: "only the agent takes its steps; the record is in `volume-records`",

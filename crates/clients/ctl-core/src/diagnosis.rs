@@ -150,6 +150,12 @@ pub fn diagnose(status: &ClusterStatusResponse) -> ClusterDiagnosis {
             count => format!("{count} scheduled backups have failed or are overdue."),
         });
         fixes.push("`xctl backups status` says which, and why.".to_owned());
+    } else if status.unprotected_claims > 0 {
+        reasons.push(match status.unprotected_claims {
+            1 => "A claim is unprotected: it has no recent backup.".to_owned(),
+            count => format!("{count} claims are unprotected: they have no recent backup."),
+        });
+        fixes.push("`xctl backups status` says how to protect them.".to_owned());
     }
     ClusterDiagnosis {
         condition,

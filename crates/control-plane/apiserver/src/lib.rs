@@ -123,6 +123,7 @@ pub use server::ApiServer;
 pub use settings::pod_security_defaults::PodSecurityDefaults;
 pub use settings::{AddressRange, AddressRangeError, ApiServerSettings, OptionalPlugin};
 pub use store::{Store, StoreError};
+pub use volume_folders::FolderListings;
 
 #[cfg(test)]
 mod tests;

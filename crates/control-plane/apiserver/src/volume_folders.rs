@@ -31,7 +31,7 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(4);
 const PARALLEL_NODES: usize = 128;
 
 /// The folders of each node, or why it has not listed them, by the node's name.
-pub(crate) type FolderListings = BTreeMap<String, Result<Vec<VolumeFolder>, String>>;
+pub type FolderListings = BTreeMap<String, Result<Vec<VolumeFolder>, String>>;
 
 /// The PersistentVolumes that are folders of a host.
 pub(crate) struct HostVolumes(Vec<HostVolume>);
@@ -211,6 +211,12 @@ impl ApiServer {
         let channel = self.outbound().node_channel(&request.node).await?;
         let purged = FoldersClient::new(channel).purge(request).await;
         purged.map(drop).map_err(|status| ApiError::new(Reason::Conflict, status.message()))
+    }
+
+    /// The folders of every node.
+    pub async fn ask_all_for_folders(&self, request: &ListFoldersRequest) -> FolderListings {
+        let nodes = Vec::from_iter(node_names(&self.state()));
+        self.ask_for_folders(nodes, request).await
     }
 
     pub(crate) async fn ask_for_folders(

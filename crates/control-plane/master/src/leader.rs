@@ -328,11 +328,15 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
         loops.spawn(until_stopped(stop, acme::run(term.clone())));
         loops.spawn(until_stopped(stop, lease_expiry::run(term.clone())));
         loops.spawn(until_stopped(stop, image_copies::run(term.clone())));
-        loops.spawn(until_stopped(stop, volume_moves::run(term.clone())));
+        let running_backups = volume_tasks::RunningBackups::default();
+        loops.spawn(until_stopped(stop, volume_moves::run(term.clone(), running_backups.clone())));
         loops.spawn(until_stopped(stop, csi_calls::run(term.clone())));
         if let Some(master) = term.context.master.upgrade() {
             loops.spawn(until_stopped(stop, upgrade_end::run(master.clone(), term.number)));
-            loops.spawn(until_stopped(stop, volume_backups::run(term.clone(), master.clone())));
+            loops.spawn(until_stopped(
+                stop,
+                volume_backups::run(term.clone(), master.clone(), running_backups),
+            ));
             loops.spawn(until_stopped(stop, volume_restores::run(term.clone(), master)));
         }
     }

@@ -280,6 +280,7 @@ pub(crate) fn node_reporter(
         kubelet_port,
         network: config.network,
         local_path_root: DataDir::new(&config.data_dir).local_path_root(),
+        deleted_volume_hours: config.deleted_volume_hours,
         configured_labels: config.labels.clone(),
         first_taints: taints::parse_all(&config.taints).unwrap_or_default(),
         client: client.clone(),

@@ -25,7 +25,7 @@ mod unfinished_backup;
 pub use archive::{BackupContent, VerifiedArchive};
 pub use encryption::{BackupFile, BackupWriter, WrittenBackup, is_backup};
 pub use error::BackupError;
-pub use location::BackupLocation;
+pub use location::{BackupLocation, is_out_of_room};
 pub use passphrase::decode_passphrase;
 pub use unfinished_backup::UnfinishedBackup;
 pub use xebec_web_client::s3;

@@ -160,6 +160,14 @@ impl BackupLocation {
     }
 }
 
+/// Whether a write to a location has failed because that is full.
+pub fn is_out_of_room(error: &anyhow::Error) -> bool {
+    let is_disk_full =
+        |error: &io::Error| matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+    error.downcast_ref().is_some_and(is_disk_full)
+        || error.downcast_ref().is_some_and(StorageRefusal::is_out_of_room)
+}
+
 /// The folder may be on a slow disk, or on a share.
 async fn on_disk<T: Send + 'static>(
     path: &Path,

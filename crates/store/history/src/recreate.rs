@@ -6,6 +6,7 @@ use xebec_model::object::metadata::{ANNOTATIONS, OWNER_REFERENCES};
 use xebec_model::storage::{SELECTED_NODE, is_ephemeral_claim};
 use xebec_model::{persistent_volume, persistent_volume_claim, pod, secret};
 use xebec_state::{Key, State};
+use xebec_volume_records::lineage::{LINEAGE, Lineage};
 use xebec_volume_records::local_path::{EARLIER_BACKUP, EARLIER_CLAIM, NO_BACKUP};
 use xebec_volume_records::volume_restore::source_backup;
 
@@ -74,7 +75,7 @@ pub(crate) fn prepare(
 ) -> (Object, Vec<String>) {
     let mut object = without_server_fields(deleted);
     let warning = match resource {
-        CLAIMS => rebind_claim(state, &mut object, data_owner_uid(deleted), remains),
+        CLAIMS => rebind_claim(state, &mut object, deleted, remains),
         "pods" => {
             pod::spec::NODE_NAME.remove(&mut object);
             pod::spec::EPHEMERAL_CONTAINERS.remove(&mut object);
@@ -102,7 +103,7 @@ pub(crate) fn prepare(
 fn rebind_claim(
     state: &State,
     claim: &mut Object,
-    data_owner: Option<&str>,
+    deleted: &Object,
     remains: &Remains<'_>,
 ) -> Option<String> {
     let keys: Vec<String> = claim.annotations().map(|(key, _)| key.to_owned()).collect();
@@ -110,7 +111,11 @@ fn rebind_claim(
         ANNOTATIONS.remove_key(claim, key);
     }
     ANNOTATIONS.remove_key(claim, EARLIER_BACKUP);
-    let data_owner = data_owner?;
+    let data_owner = data_owner_uid(deleted)?;
+    // Without the annotation, the earlier claim counts as the origin.
+    if deleted.annotation(LINEAGE).is_some() {
+        Lineage::from_claim(deleted).successor().set(claim);
+    }
     ANNOTATIONS.insert(claim, EARLIER_CLAIM, data_owner);
     let volume = persistent_volume_claim::spec::VOLUME_NAME.get(claim).to_owned();
     if let Some((.., entry)) = state.find(VOLUMES, ("", &volume))

@@ -12,6 +12,10 @@
 //!
 //! - A worker never reaches the target: a master does each of its reads and writes, as far as the job allows them. So
 //!   no node has the credentials of the target, and none can change or remove a file there.
+//! - A snapshot is saved only if each of its folders can be read from the target, and each of its chunks is in a pack
+//!   that the target lists with the right size.
+//! - A check reports exactly the snapshots that a restore would fail on, as far as it has read their data.
+//! - No job removes the last intact copy of a blob that can be reached from a snapshot.
 
 mod job;
 mod storage;

@@ -78,13 +78,15 @@ impl RepositoryStorage {
         let mut answer = StorageAnswer { number: call.number, ..StorageAnswer::default() };
         let action = call.action.context("the worker is newer than this master: upgrade it")?;
         if let Action::List(_) = action {
-            if kind == FileKind::Config && !is_open {
+            answer.sizes = self.list(kind).await.with_context(|| self.root.to_string())?;
+            // A disk that is unmounted during a job must not look like one that has lost its files.
+            if !is_open {
                 self.check_exists().await?;
             }
-            answer.sizes = self.list(kind).await.with_context(|| self.root.to_string())?;
             return Ok(answer);
         }
         let file = self.locate(kind, &call.id)?;
+        let is_read = matches!(action, Action::Read(_));
         let outcome = match action {
             Action::Read(range) => {
                 let start = u64::from(range.offset);
@@ -95,7 +97,13 @@ impl RepositoryStorage {
             Action::Remove(_) => self.remove(kind, &file).await,
             Action::List(_) => unreachable!("it was answered above"),
         };
-        outcome.with_context(|| self.root.to_string())?;
+        match outcome.with_context(|| self.root.to_string()) {
+            Err(error) if call.may_fail => answer.failure = format!("{error:#}"),
+            outcome => outcome?,
+        }
+        if is_read && answer.content.is_none() && !is_open {
+            self.check_exists().await?;
+        }
         Ok(answer)
     }
 

@@ -1,28 +1,36 @@
 //! Jobs on a repository in a folder, with the worker on a thread. restic and rsync judge the results.
 
+mod damage;
+mod opening;
+mod pruning;
 mod released_repository;
+mod shapes;
 
 use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use aes256ctr_poly1305aes::aead::Aead as _;
+use aes256ctr_poly1305aes::{Aes256CtrPoly1305Aes, Key, Nonce};
 use anyhow::{Result, ensure};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
+use ring::digest::{SHA256, digest};
 use rustic_core::jiff::Timestamp;
+use rustic_core::repofile::{KeyFile, MasterKey};
 use tempfile::TempDir;
 use xebec_cluster_backup::BackupLocation;
 use xebec_file_tree::TreeReceiver;
 use xebec_node_rpc::v1::storage_call::Action;
 use xebec_node_rpc::v1::worker_job::Task;
 use xebec_node_rpc::v1::{
-    BackupSource, BackupTask, DescribeTask, JobResult, JobStep, OpenTask, PruneTask, PublishTask,
+    BackupSource, BackupTask, CheckTask, DescribeTask, JobResult, JobStep, OpenTask, PruneTask, PublishTask,
     RepositoryFileKind, RepositoryKey, RestoreTask, StepOutcome, StorageCall, WorkerJob,
 };
 use xebec_rpc::v1::VolumeBackup;
@@ -60,6 +68,53 @@ impl TestRepository {
         repository
     }
 
+    async fn create_quickly() -> Self {
+        let mut repository = Self { folder: new_folder(), key: RepositoryKey::default() };
+        repository.add_cheap_key(&MasterKey::new(), PASSPHRASE);
+        repository.key = repository.open(PASSPHRASE).await.expect("created");
+        repository
+    }
+
+    /// A real key takes a second to open, each time.
+    fn add_cheap_key(&self, master_key: &MasterKey, passphrase: &str) {
+        let mut file = KeyFile {
+            hostname: None,
+            username: None,
+            created: None,
+            kdf: "scrypt".to_owned(),
+            n: 128,
+            r: 1,
+            p: 1,
+            data: Vec::new(),
+            salt: vec![0; 64],
+        };
+        let (encrypt, k, r) = file.kdf_key(&passphrase).expect("derived").to_keys();
+        let derived = <[u8; 64]>::try_from([encrypt, k, r].concat()).expect("a key");
+        let json = serde_json::to_vec(master_key).expect("written");
+        let nonce = [1_u8; 16];
+        let sealed = Aes256CtrPoly1305Aes::new(&Key::from(derived)).encrypt(&Nonce::from(nonce), &json[..]);
+        file.data = [nonce.to_vec(), sealed.expect("encrypted")].concat();
+        let content = serde_json::to_vec(&file).expect("written");
+        fs::create_dir_all(self.path("keys")).expect("created");
+        fs::write(self.path("keys").join(hex::encode(digest(&SHA256, &content))), content).expect("written");
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    fn files(&self, folder: &str) -> Vec<PathBuf> {
+        let entries = fs::read_dir(self.path(folder)).into_iter().flatten();
+        let mut files = Vec::from_iter(entries.map(|entry| entry.expect("read").path()));
+        files.sort();
+        files
+    }
+
+    async fn assert_restores(&self, backup: &VolumeBackup, expected: &Path) {
+        let (_scratch, restored) = self.restore(backup).await.expect("restored");
+        assert_equal_trees(expected, &restored, 0);
+    }
+
     async fn open(&self, passphrase: &str) -> Result<RepositoryKey> {
         let task = Task::Open(OpenTask { passphrase: passphrase.to_owned() });
         Ok(self.run(task, StorageAccess::Open).await?.key.unwrap_or_default())
@@ -70,6 +125,10 @@ impl TestRepository {
     }
 
     fn start(&self, task: Task, access: StorageAccess, scratch: &Path) -> RunningJob {
+        RunningJob::new(self.start_worker(task, scratch), self.storage(access))
+    }
+
+    fn start_worker(&self, task: Task, scratch: &Path) -> WorkerChannel {
         let scratch = scratch.display().to_string();
         let job = WorkerJob { key: Some(self.key.clone()), scratch, min_free_bytes: 0, task: Some(task) };
         let (near, far) = UnixStream::pair().expect("a pair of sockets");
@@ -77,7 +136,7 @@ impl TestRepository {
         std::thread::spawn(move || crate::worker::serve(input, far, || ()));
         near.set_nonblocking(true).expect("set");
         let (output, input) = tokio::net::UnixStream::from_std(near).expect("registered").into_split();
-        RunningJob::new(WorkerChannel::over_pipes(job, input, output), self.storage(access))
+        WorkerChannel::over_pipes(job, input, output)
     }
 
     async fn run(&self, task: Task, access: StorageAccess) -> Result<JobResult> {
@@ -89,8 +148,22 @@ impl TestRepository {
         &self,
         volume: &Path,
         parent: Option<&VolumeBackup>,
-        mut take_step: impl FnMut(JobStep) -> &'static str,
+        take_step: impl FnMut(JobStep) -> &'static str,
     ) -> Result<VolumeBackup> {
+        self.publish(self.upload(volume, parent, 1, take_step).await?).await
+    }
+
+    async fn publish(&self, backups: Vec<VolumeBackup>) -> Result<VolumeBackup> {
+        Ok(self.run(Task::Publish(PublishTask { backups }), leading(true)).await?.backups.remove(0))
+    }
+
+    async fn upload(
+        &self,
+        volume: &Path,
+        parent: Option<&VolumeBackup>,
+        pause_limit_millis: u32,
+        mut take_step: impl FnMut(JobStep) -> &'static str,
+    ) -> Result<Vec<VolumeBackup>> {
         let backup = VolumeBackup {
             namespace: "shop".to_owned(),
             claim: "data".to_owned(),
@@ -103,19 +176,18 @@ impl TestRepository {
             parent_id: parent.map(|parent| parent.id.clone()).unwrap_or_default(),
             backup: Some(backup),
         };
-        let task = Task::BackUp(BackupTask { sources: vec![source], pause_limit_millis: 1 });
+        let task = Task::BackUp(BackupTask { sources: vec![source], pause_limit_millis });
         let scratch = new_folder();
         let mut job = self.start(task, StorageAccess::Append, scratch.path());
-        let backups = loop {
+        loop {
             match job.next_event().await? {
                 JobEvent::Progress(_) => {}
                 JobEvent::Step(step) => {
                     job.finish_step(StepOutcome { failure: take_step(step).to_owned() }).await
                 }
-                JobEvent::Done(result) => break result.backups,
+                JobEvent::Done(result) => return Ok(result.backups),
             }
-        };
-        Ok(self.run(Task::Publish(PublishTask { backups }), leading(true)).await?.backups.remove(0))
+        }
     }
 
     async fn restore(&self, backup: &VolumeBackup) -> Result<(TempDir, PathBuf)> {
@@ -137,8 +209,12 @@ impl TestRepository {
         access: StorageAccess,
     ) -> Result<()> {
         let expired_ids = expired.iter().map(|backup| backup.id.clone()).collect();
-        let task = PruneTask { expired_ids, grace_seconds, parts: 1, checked_part: 0 };
-        self.run(Task::Prune(task), access).await.map(drop)
+        self.run(Task::Prune(PruneTask { expired_ids, grace_seconds }), access).await.map(drop)
+    }
+
+    /// With one part it reads all data, and with 0 none.
+    async fn check(&self, parts: u32) -> Result<JobResult> {
+        self.run(Task::Check(CheckTask { parts, checked_part: 0 }), leading(true)).await
     }
 
     fn restic(&self, args: &[&str]) -> String {
@@ -151,7 +227,7 @@ impl TestRepository {
     fn packs(&self) -> Vec<PathBuf> {
         let list =
             |folder: PathBuf| fs::read_dir(folder).expect("listed").map(|entry| entry.expect("read").path());
-        let mut packs = Vec::from_iter(list(self.folder.path().join("data")).flat_map(list));
+        let mut packs = Vec::from_iter(self.files("data").into_iter().flat_map(list));
         packs.sort_by_key(|pack| std::cmp::Reverse(pack.metadata().expect("a file").len()));
         packs
     }
@@ -168,7 +244,7 @@ async fn a_backup_has_the_tree_as_it_was_in_the_pause() {
     if !root_or_skip("files of other users") {
         return;
     }
-    let repository = TestRepository::create().await;
+    let repository = TestRepository::create_quickly().await;
     let volume = new_folder();
     let mut parent = None;
     for seed in 0..4 {
@@ -199,7 +275,7 @@ async fn a_volume_at_rest_is_not_paused_and_a_write_through_mmap_counts() {
     const WRITER: &str = "import mmap, sys
 file = open(sys.argv[1], 'r+b'); memory = mmap.mmap(file.fileno(), 0)
 for line in sys.stdin: memory[:1] = line[:1].encode(); print(flush=True)";
-    let repository = TestRepository::create().await;
+    let repository = TestRepository::create_quickly().await;
     // On a disk, where a file's time can be trusted.
     let volume = tempfile::tempdir_in("/var/tmp").expect("a folder");
     fs::create_dir_all(volume.path().join("old/deep")).expect("created");
@@ -250,7 +326,7 @@ for line in sys.stdin: memory[:1] = line[:1].encode(); print(flush=True)";
 
 #[tokio::test]
 async fn a_backup_says_what_has_failed_and_pruning_keeps_the_others_whole() {
-    let repository = TestRepository::create().await;
+    let repository = TestRepository::create_quickly().await;
     assert!(
         repository.open("wrong").await.is_err_and(|error| error.to_string().contains("another passphrase"))
     );
@@ -273,22 +349,19 @@ async fn a_backup_says_what_has_failed_and_pruning_keeps_the_others_whole() {
     assert!(format!("{error:#}").ends_with("deposed"), "{error:#}");
     repository.restore(&first).await.expect("it is still there");
     let largest = repository.packs().remove(0);
-    repository.prune(&[&first], leading(true)).await.expect("pruned");
+    repository.prune_with_grace(&[&first], 3600, leading(true)).await.expect("pruned");
     assert!(largest.exists(), "the first pruning only takes it out of the index");
     repository.restic(&["check", "--read-data"]);
-    repository.prune(&[], leading(true)).await.expect("pruned");
+    let started_at = Instant::now();
+    while largest.exists() {
+        assert!(started_at.elapsed() < Duration::from_secs(30), "its grace of a second is over");
+        repository.prune_with_grace(&[], 1, leading(true)).await.expect("pruned");
+    }
     let blobs = repository.restic(&["list", "blobs"]);
     let ids = HashSet::<&str>::from_iter(blobs.lines().filter_map(|line| line.split(' ').nth(1)));
     assert_eq!(ids.len(), blobs.lines().count(), "no tree has the ID of a chunk: {blobs}");
-    assert!(!largest.exists());
     let (_scratch, restored) = repository.restore(&second).await.expect("restored");
     assert_equal_trees(volume.path(), &restored, 0);
-
-    let pack = File::options().write(true).open(&repository.packs()[0]).expect("opened");
-    pack.write_all_at(b"rot", 1000).expect("written");
-    let error = repository.prune(&[], leading(true)).await.expect_err("the check reads it");
-    assert!(error.to_string().starts_with("the repository is damaged"), "{error:#}");
-    assert!(repository.restore(&second).await.is_err());
 
     File::create(volume.path().join("hollow")).and_then(|file| file.set_len(1 << 50)).expect("created");
     let error = repository.back_up(volume.path(), None, |_| "").await.expect_err("it is refused");
@@ -310,7 +383,12 @@ async fn a_node_only_adds_files_that_have_the_hash_of_their_name() {
         (Config, ABC, Action::Write("abc".into()), false),
         (Key, ABC, Action::List(true), false),
     ] {
-        let call = StorageCall { number: 1, kind: kind.into(), id: id.to_owned(), action: Some(action) };
+        let call = StorageCall {
+            kind: kind.into(),
+            id: id.to_owned(),
+            action: Some(action),
+            ..StorageCall::default()
+        };
         assert_eq!(storage.answer(call.clone()).await.is_ok(), is_allowed, "{call:?}");
     }
 }

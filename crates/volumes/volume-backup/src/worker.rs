@@ -4,14 +4,24 @@
 
 mod backend;
 mod backup;
+mod backup_reader;
+mod format;
+mod index_view;
 mod instant;
+mod measurement;
 mod nodes;
+mod opening;
+mod pack_index;
 mod parent_link;
 mod record;
 mod repository;
 mod restore;
+mod store;
 mod tree_pass;
+mod tree_survey;
+mod upkeep;
 mod upload;
+mod volume_walk;
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -84,12 +94,19 @@ fn run_job(parent: &Arc<ParentLink>, job: WorkerJob) -> Result<JobResult> {
     let scratch = ScratchFolder { path: job.scratch.into(), min_free_bytes: job.min_free_bytes };
     let mut result = JobResult::default();
     match job.task.context("this worker does not know the job: upgrade its host")? {
-        Task::Open(task) => result.key = Some(repository.open_or_create(&task.passphrase)?),
+        Task::Open(task) => return opening::open_or_create(&repository, &task.passphrase),
         Task::Describe(task) => result.backups = repository.describe(&task.ids)?,
         Task::BackUp(task) => return backup::run(parent, &repository, &scratch, task),
         Task::Restore(task) => restore::run(parent, &repository, &scratch, &task.backup.unwrap_or_default())?,
+        Task::Measure(task) => {
+            result.room = Some(measurement::measure(&repository, &task.backup.unwrap_or_default())?)
+        }
         Task::Publish(task) => result.backups = repository.publish(task.backups)?,
-        Task::Prune(task) => repository.prune_and_check(&task)?,
+        Task::Prune(task) => {
+            repository.remove_snapshots(&task.expired_ids)?;
+            return upkeep::prune(&repository.open_store()?, task.grace_seconds);
+        }
+        Task::Check(task) => return upkeep::check(&repository.open_store()?, task),
     }
     Ok(result)
 }

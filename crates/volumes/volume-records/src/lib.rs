@@ -13,8 +13,11 @@
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
+pub mod lineage;
 pub mod local_disk;
 pub mod local_path;
+pub mod operation;
+pub mod pause_limit;
 pub mod replicated;
 pub mod replication;
 pub mod volume_backup;

@@ -75,8 +75,13 @@ fn a_claim_gets_the_data_of_a_deleted_one_or_of_a_backup() {
 
 #[test]
 fn a_move_is_read_at_each_step() {
-    let status =
-        |phase, bytes| MoveStatus { phase, copied_bytes: bytes, total_bytes: bytes, error: String::new() };
+    let status = |phase, bytes| MoveStatus {
+        phase,
+        copied_bytes: bytes,
+        total_bytes: bytes,
+        error: String::new(),
+        obstacle: None,
+    };
     let copying = sample!("move-copying");
     assert_record(&copying, MOVE_STATUS, MoveStatus::from_volume(&copying), status(MovePhase::Copying, 0));
     assert_eq!(

@@ -20,6 +20,12 @@ pub struct BackupStatus {
     /// A scheduled backup should have ended long ago.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_overdue: bool,
+    /// The last check has found the newest backup damaged, or not at the target.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_lost: bool,
+    /// Since the newest backup, backups have been disabled or have changed their target, or the cluster has only read it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_suspended: bool,
     /// How often users have asked for a backup.
     pub requests: u64,
     /// The value of `requests` when the last attempt began.
@@ -62,13 +68,49 @@ impl BackupStatus {
         self.requests > self.served_requests
     }
 
-    /// Why the volume has no good and recent backup.
+    /// Why the volume has no good and recent backup. With `None` it is protected.
     #[must_use]
-    pub fn problem(&self) -> Option<&str> {
-        if self.error.is_empty() {
-            self.is_overdue.then_some("its backup is overdue")
+    pub fn find_gap(&self) -> Option<ProtectionGap<'_>> {
+        Some(if !self.error.is_empty() {
+            ProtectionGap::Failed(&self.error)
+        } else if self.is_lost && !self.is_suspended {
+            ProtectionGap::Lost
+        } else if self.is_overdue {
+            ProtectionGap::Overdue
+        } else if self.is_suspended {
+            ProtectionGap::Suspended
+        } else if self.last.is_none() {
+            ProtectionGap::NoBackup
         } else {
-            Some(&self.error)
-        }
+            return None;
+        })
+    }
+}
+
+/// Why a claim is unprotected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ProtectionGap<'a> {
+    /// See [`BackupStatus::error`].
+    #[error("{0}")]
+    Failed(&'a str),
+    /// See [`BackupStatus::is_lost`].
+    #[error("its last backup is damaged, or gone from the target")]
+    Lost,
+    /// See [`BackupStatus::is_overdue`].
+    #[error("its backup is overdue")]
+    Overdue,
+    /// See [`BackupStatus::is_suspended`].
+    #[error("it has no backup since backups were stopped")]
+    Suspended,
+    /// It is new, or backups were never enabled.
+    #[error("it has no backup yet")]
+    NoBackup,
+}
+
+impl ProtectionGap<'_> {
+    /// Whether something has gone wrong. The other gaps are a choice, or a matter of minutes.
+    #[must_use]
+    pub fn is_fault(self) -> bool {
+        matches!(self, Self::Failed(_) | Self::Lost | Self::Overdue)
     }
 }

@@ -37,7 +37,7 @@ pub enum MovePhase {
     Copying,
     /// The pods run, and other volumes of theirs are still being copied.
     Copied,
-    /// No pod may start with the volume. The rest is copied once the running ones have ended.
+    /// No pod may start with the volume, unless there is an obstacle. The rest is copied once the running ones have ended.
     Stopping,
     /// The leader has given up, and the volume stays where it is.
     Failed,
@@ -56,6 +56,9 @@ pub struct MoveStatus {
     /// Why the last attempt has failed.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub error: String,
+    /// In the phase `Stopping`: why a pod may not be evicted, such as a disruption budget. The volume stays open meanwhile.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<String>,
 }
 
 impl MoveStatus {
@@ -76,7 +79,8 @@ impl MoveStatus {
 #[must_use]
 pub fn closed_for(volume: &Object) -> Option<&str> {
     let target = volume.annotation(MOVE_TO)?;
-    let is_stopping = move_phase(volume) == Some(MovePhase::Stopping);
+    let status = MoveStatus::from_volume(volume)?;
+    let is_stopping = status.phase == MovePhase::Stopping && status.obstacle.is_none();
     (is_stopping && FolderContent::from_volume(volume).is_some()).then_some(target)
 }
 

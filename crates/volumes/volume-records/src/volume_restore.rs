@@ -1,13 +1,14 @@
 //! The restore of a built-in volume from a backup, as its PersistentVolume records it.
 //!
 //! ```text
-//!   a restored cluster ─► Checking ─► the node has the data
+//!   a restored cluster ─► Checking ─► a node has the data
 //!                            ▼
 //!   a user, a new claim ─► Copying ─► Stopping ─► Replacing ─► the copy is in place
 //!                            └───────────┴─► Failed, unless the volume is empty
 //! ```
 //!
-//! The node copies the backup beside the volume, and puts it in place while no pod has the volume.
+//! The node copies the backup beside the volume, and puts it in place while no pod has the volume. The volumes of one
+//! pod are restored as a *group*: their orders have one ID, and none ends before all copies are in place.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -36,7 +37,7 @@ pub struct RestoreOrder {
     pub phase: RestorePhase,
     /// The volume has no data to go back to. So no pod gets it, and the leader never gives up.
     pub is_empty: bool,
-    /// The node that an empty volume is to be on.
+    /// The node that the volume is to be on, if it is empty or a newer copy is there.
     pub node: Option<String>,
     /// Of the copy.
     pub copied_bytes: u64,
@@ -44,6 +45,15 @@ pub struct RestoreOrder {
     pub total_bytes: u64,
     /// Why the last attempt has failed.
     pub error: String,
+    /// The names of all volumes of its group, sorted. Empty for a volume that is restored alone.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub group: Vec<String>,
+    /// In the phase `Copying`: the copy is whole, and waits for the others of the group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_copied: bool,
+    /// In the phase `Replacing`: the copy is in place, and waits for the others of the group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_in_place: bool,
 }
 
 /// Which backup a volume gets.
@@ -52,14 +62,15 @@ pub struct RestoreOrder {
 pub enum BackupChoice {
     /// The one whose ID begins like this, or else the newest of the claim with this name.
     Named(String),
-    /// The one that the volume's own claim got at this time, or else the next one.
+    /// The newest good one of the volume's own data. The time is that of the last backup that the volume knows, by which
+    /// those of release 0.4.0 are found.
     Since(Timestamp),
 }
 
 /// How far a restore has got.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestorePhase {
-    /// The node is asked whether it still has the data.
+    /// The nodes are asked for the newest copy of the data. No pod may start with the volume.
     Checking,
     /// The backup is copied to the node.
     Copying,
@@ -85,6 +96,9 @@ impl RestoreOrder {
             copied_bytes: 0,
             total_bytes: 0,
             error: String::new(),
+            group: Vec::new(),
+            is_copied: false,
+            is_in_place: false,
         }
     }
 
@@ -106,7 +120,7 @@ impl RestoreOrder {
         ANNOTATIONS.insert(volume, RESTORE, json);
     }
 
-    /// Whether it keeps pods from the volume.
+    /// Whether it keeps pods from the volume, so that its data can be replaced.
     #[must_use]
     pub fn closes_volume(&self) -> bool {
         self.is_empty || matches!(self.phase, RestorePhase::Stopping | RestorePhase::Replacing)

@@ -11,5 +11,6 @@ pub mod backup_policy;
 pub mod binding;
 pub mod copy_placement;
 pub mod disk_room;
+pub mod sleeping_pods;
 pub mod unmet_demand;
 pub mod volume_group;

@@ -30,7 +30,7 @@ spec:
       containers:
       - name: main
         image: xebec.local/busybox:1
-        command: [/bin/sh, -c, 'while :; do echo >>/folder/lines; echo >>/disk/lines; busybox usleep 5000; done']
+        command: [/bin/sh, -c, 'echo $RANDOM | busybox tee -a /folder/starts /disk/starts; while :; do echo >>/folder/lines; echo >>/disk/lines; busybox usleep 5000; done']
         livenessProbe: {exec: {command: ["true"]}, periodSeconds: 1, timeoutSeconds: 7, failureThreshold: 1}
         volumeMounts: [{name: folder, mountPath: /folder}, {name: disk, mountPath: /disk}]
   volumeClaimTemplates:
@@ -81,11 +81,12 @@ pub(crate) fn the_claims_of_a_pod_are_restored_to_one_instant(demo: &Demo) {
     assert_eq!(run_in(demo, "copies", "busybox cat /folder/hook"), "pre");
     xctl(demo, "delete pod/copies pvc/folder-copy pvc/disk-copy");
 
-    for volume in ["folder", "disk"] {
-        run_in(demo, "ledger-0", &format!("echo >/{volume}/later"));
-        xctl(demo, &format!("volume restore {volume}-ledger-0"));
-        assert!(!run_in(demo, "ledger-0", &format!("busybox ls /{volume}")).contains("later"));
-    }
+    run_in(demo, "ledger-0", "echo >/folder/later; echo >/disk/later");
+    let report = xctl(demo, "volume restore folder-ledger-0");
+    assert_eq!(report.matches("restored from backup").count(), 2, "{report}");
+    assert!(!run_in(demo, "ledger-0", "busybox ls /folder /disk").contains("later"));
+    // Had it started between the two, one would have a line more.
+    run_in(demo, "ledger-0", "busybox cmp /folder/starts /disk/starts");
     let folders = xctl(demo, "volume list -o wide");
     let replaced =
         folders.lines().find(|line| line.starts_with("folder-ledger-0") && line.contains("Replaced"));

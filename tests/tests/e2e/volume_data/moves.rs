@@ -8,6 +8,7 @@ use xebec_json::Value;
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 
+use super::backups::back_up_ledger;
 use super::{TIMEOUT, run_in, try_xctl, xctl};
 
 /// It notes its start and its end in a folder and on a local disk.
@@ -129,6 +130,21 @@ pub(crate) fn a_canceled_move_leaves_the_data_where_it_was(demo: &Demo) {
     assert_eq!(after.node, before.node);
     assert_eq!(after.runs, before.runs + 1);
     wait_until_no_copy_arrives(demo, before.other_node);
+}
+
+pub(crate) fn a_move_that_a_budget_holds_is_explained_and_backed_up(demo: &Demo) {
+    back_up_ledger(demo);
+    demo.apply(WRITER);
+    run_in(demo, "writer-0", "busybox test -s /disk/runs");
+    let node = xctl(demo, "get pod writer-0 -o jsonpath={.spec.nodeName}");
+    let target = if node == "n1" { "n2" } else { "n1" };
+    begin_held_move(demo, target);
+    let text = String::from_utf8(demo.xctl_output(&["why", "pvc/folder-writer-0"]).expect("it runs").stdout);
+    assert!(text.as_ref().is_ok_and(|text| text.contains("disruption budget")), "{text:?}");
+    xctl(demo, "volume backup folder-writer-0");
+    xctl(demo, "delete pdb/writer");
+    xctl(demo, &format!("volume move folder-writer-0 {target}"));
+    xctl(demo, "delete sts/writer pod/writer-0 --ignore-not-found");
 }
 
 pub(crate) fn a_move_ends_with_one_copy_whichever_process_is_killed(demo: &Demo) {

@@ -44,7 +44,7 @@ pub(crate) fn a_restore_ends_with_both_copies_wherever_its_agent_is_killed(demo:
         run_in(demo, "ledger-0", &format!("echo >/folder/{mark}"));
         let mut strace = kill_at(demo.pid(&node).expect("it runs"), call, path);
         thread::scope(|scope| {
-            let restore = scope.spawn(|| try_xctl(demo, "volume restore folder-ledger-0"));
+            let restore = scope.spawn(|| try_xctl(demo, "volume restore folder-ledger-0 --alone"));
             eventually("the agent's death", TIMEOUT, || strace.0.try_wait()?.context("it runs"));
             let has_mark = folder.exists().then(|| folder.join(mark).exists());
             demo.run_up_script();

@@ -64,6 +64,11 @@ impl StorageRefusal {
         self.status == StatusCode::FORBIDDEN && self.code != COLD_OBJECT
     }
 
+    /// Whether the bucket has no room.
+    pub fn is_out_of_room(&self) -> bool {
+        is_out_of_room(self.status, &self.code)
+    }
+
     /// Whether an object or an upload is missing, and not the whole bucket.
     pub(super) fn is_missing_in_bucket(&self) -> bool {
         self.is_not_found() && self.code != "NoSuchBucket"
@@ -85,8 +90,11 @@ impl StorageRefusal {
     }
 }
 
+fn is_out_of_room(status: StatusCode, code: &str) -> bool {
+    status == StatusCode::INSUFFICIENT_STORAGE || code.ends_with("QuotaExceeded")
+}
+
 fn find_cure(status: StatusCode, code: &str, has_session_token: bool) -> Option<&'static str> {
-    const MAKE_ROOM: &str = "make room in the bucket, or raise its quota";
     Some(match code {
         "NoSuchBucket" => "create the bucket",
         "NoSuchKey" => "check the name",
@@ -114,7 +122,7 @@ fn find_cure(status: StatusCode, code: &str, has_session_token: bool) -> Option<
         "SecondLevelDomainForbidden" | "PathStyleDomainForbidden" | "VirtualHostDomainRequired" => {
             "set AWS_S3_ADDRESSING_STYLE=virtual"
         }
-        _ if status == StatusCode::INSUFFICIENT_STORAGE || code.ends_with("QuotaExceeded") => MAKE_ROOM,
+        _ if is_out_of_room(status, code) => "make room in the bucket, or raise its quota",
         _ => return None,
     })
 }

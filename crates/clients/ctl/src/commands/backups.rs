@@ -13,12 +13,12 @@ use xebec_json::json;
 use xebec_rpc::v1::backups_client::BackupsClient;
 use xebec_rpc::v1::{
     BackupOverview, BackupRetention, DescribeBackupsRequest, DisableBackupsRequest, EnableBackupsRequest,
-    PruneBackupsRequest,
+    PruneBackupsRequest, StartAllBackupsRequest, TakeOverBackupsRequest,
 };
 
 use super::cluster::passphrase::PassphraseArgs;
 use super::get::{FormatArgs, StructuredFormat, print_value};
-use crate::output::Output;
+use crate::output::{self, Output};
 use crate::session::Session;
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -29,10 +29,14 @@ pub(crate) enum BackupsCommand {
     Enable(EnableBackupsArgs),
     /// Write nothing more to the target; restores from it go on working
     Disable,
-    /// Show the settings, and what has failed or is overdue. Exits with 1 if anything has
+    /// Show the settings, and what has failed. Exits with 1 if anything has, or a claim is unprotected
     Status(FormatArgs),
-    /// Remove expired backups and check a part of the others now, instead of once a day
+    /// Back up all claims and then the objects, and show the status
+    Now,
+    /// Check the backups and remove the expired ones now, instead of once a day
     Prune,
+    /// Make this cluster the target's writer; the earlier one only reads from then on
+    TakeOver,
 }
 
 #[derive(Args)]
@@ -54,6 +58,9 @@ pub(crate) struct EnableBackupsArgs {
     /// For how many months
     #[arg(long, value_name = "COUNT", default_value_t = 6)]
     keep_monthly: u32,
+    /// Within how many daily checks all data is read back; with 0 they read only the lists of files
+    #[arg(long, value_name = "DAYS", default_value_t = 30)]
+    read_back_days: u32,
     #[command(flatten)]
     passphrase: PassphraseArgs,
 }
@@ -66,7 +73,15 @@ pub(crate) async fn run(session: &Session, command: &BackupsCommand, out: &mut O
             out.line("backups are disabled; those at the target stay, and can be restored")?;
         }
         BackupsCommand::Status(format) => return show_status(&describe(session).await?, format, out),
+        BackupsCommand::Now => return print_status(&Box::pin(back_up_all(session, out)).await?, out),
         BackupsCommand::Prune => Box::pin(prune(session, out)).await?,
+        BackupsCommand::TakeOver => {
+            let overview = call_patiently(session, async |mut backups| {
+                backups.take_over(TakeOverBackupsRequest {}).await
+            })
+            .await?;
+            out.line(format!("this cluster writes to {}, and any other one only reads", overview.target))?;
+        }
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -109,6 +124,7 @@ async fn enable(session: &Session, args: &EnableBackupsArgs, out: &mut Output) -
             .filter_map(|name| Some(((*name).to_owned(), std::env::var(name).ok()?)))
             .collect(),
         schedule: args.schedule.clone(),
+        read_back_days: Some(args.read_back_days),
         retention: Some(BackupRetention {
             last: args.keep_last,
             daily: args.keep_daily,
@@ -117,49 +133,93 @@ async fn enable(session: &Session, args: &EnableBackupsArgs, out: &mut Output) -
         }),
     };
     let overview = call_patiently(session, async |mut backups| backups.enable(request).await).await?;
+    for notice in &overview.notices {
+        output::warning(notice);
+    }
+    if !overview.read_only_cause.is_empty() {
+        return Ok(out.line(format!(
+            "backups can be restored from {}, but {}",
+            overview.target, overview.read_only_cause
+        ))?);
+    }
     out.line(format!("backups go to {}; `xctl backups status` shows how they do", overview.target))?;
     Ok(out.line("keep the passphrase outside the cluster: nobody can restore them without it")?)
 }
 
+async fn back_up_all(session: &Session, out: &mut Output) -> Result<BackupOverview> {
+    let asked =
+        call_patiently(session, async |mut backups| backups.start_all(StartAllBackupsRequest {}).await)
+            .await?;
+    wait_while(session, asked, |overview| overview.is_backup_requested, "waiting for the backups", out).await
+}
+
 async fn prune(session: &Session, out: &mut Output) -> Result<()> {
-    let mut overview =
-        call(session, true, async |mut backups| backups.prune(PruneBackupsRequest {}).await).await?;
+    let asked = call(session, true, async |mut backups| backups.prune(PruneBackupsRequest {}).await).await?;
+    let activity = "waiting for the leader to check and prune";
+    let overview = wait_while(session, asked, |overview| overview.is_prune_requested, activity, out).await?;
+    ensure!(overview.read_only_cause.is_empty(), overview.read_only_cause);
+    ensure!(overview.prune_error.is_empty(), overview.prune_error);
+    Ok(out.line(match overview.damaged_backups {
+        0 => "the repository is pruned, and the part that was read back is intact".to_owned(),
+        count => format!(
+            "the repository is pruned; `xctl volume backups -A` shows the {count} that were found damaged"
+        ),
+    })?)
+}
+
+async fn wait_while(
+    session: &Session,
+    mut overview: BackupOverview,
+    is_pending: fn(&BackupOverview) -> bool,
+    activity: &'static str,
+    out: &mut Output,
+) -> Result<BackupOverview> {
     let progress = out.progress();
-    while overview.is_prune_requested {
+    while is_pending(&overview) {
         ensure!(overview.is_enabled, "backups were disabled meanwhile");
-        progress.show("waiting for the leader to prune and check");
+        progress.show(activity);
         sleep(POLL_INTERVAL).await;
         overview = describe(session).await?;
     }
     progress.finish();
-    ensure!(overview.prune_error.is_empty(), overview.prune_error);
-    Ok(out.line("the repository is pruned, and the part that was read back is intact")?)
+    Ok(overview)
 }
 
 fn show_status(overview: &BackupOverview, format: &FormatArgs, out: &mut Output) -> Result<ExitCode> {
+    let format @ Some(StructuredFormat::Json | StructuredFormat::Yaml) = format.output else {
+        return print_status(overview, out);
+    };
     let BackupRetention { last, daily, weekly, monthly } = overview.retention.unwrap_or_default();
-    if let format @ Some(StructuredFormat::Json | StructuredFormat::Yaml) = format.output {
-        // Unchecked keys: the output of this command.
-        let value = json!({
-            "target": overview.target, "enabled": overview.is_enabled, "schedule": overview.schedule,
-            "retention": {"last": last, "daily": daily, "weekly": weekly, "monthly": monthly},
-            "objectsSavedAt": overview.objects_saved_at, "prunedAt": overview.pruned_at,
-            "claims": overview.claims, "dueClaims": overview.due_claims, "problems": overview.problems,
-        });
-        return print_value(&value, format, out).map(|()| ExitCode::SUCCESS);
-    }
+    // Unchecked keys: the output of this command.
+    let value = json!({
+        "target": overview.target, "enabled": overview.is_enabled, "schedule": overview.schedule,
+        "retention": {"last": last, "daily": daily, "weekly": weekly, "monthly": monthly},
+        "readBackDays": overview.read_back_days, "readOnlyCause": overview.read_only_cause,
+        "objectsSavedAt": overview.objects_saved_at, "prunedAt": overview.pruned_at,
+        "claims": overview.claims, "dueClaims": overview.due_claims, "unprotectedClaims": overview.unprotected_claims,
+        "damagedBackups": overview.damaged_backups, "problems": overview.problems,
+    });
+    print_value(&value, format, out).map(|()| ExitCode::SUCCESS)
+}
+
+fn print_status(overview: &BackupOverview, out: &mut Output) -> Result<ExitCode> {
     ensure!(!overview.target.is_empty(), "backups are not enabled: run `xctl backups enable TARGET`");
+    let BackupRetention { last, daily, weekly, monthly } = overview.retention.unwrap_or_default();
     let or_never = |time: &str| if time.is_empty() { "never".to_owned() } else { time.to_owned() };
+    let unprotected = match overview.unprotected_claims {
+        0 => String::new(),
+        count => format!(" and {count} unprotected"),
+    };
     out.line(format!("target    {}", overview.target))?;
     out.line(format!("schedule  {}", if overview.is_enabled { &overview.schedule } else { "disabled" }))?;
     out.line(format!("keeps     {last} last, {daily} daily, {weekly} weekly, {monthly} monthly"))?;
-    out.line(format!("claims    {}, of which {} due", overview.claims, overview.due_claims))?;
+    out.line(format!("claims    {}, of which {} due{unprotected}", overview.claims, overview.due_claims))?;
     out.line(format!("objects   {}", or_never(&overview.objects_saved_at)))?;
     out.line(format!("checked   {}", or_never(&overview.pruned_at)))?;
     out.lines(overview.problems.iter().map(|problem| format!("problem   {problem}")))?;
-    Ok(if overview.is_enabled && overview.problems.is_empty() {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
-    })
+    if overview.is_enabled && overview.problems.is_empty() && overview.unprotected_claims > 0 {
+        out.note("A new claim gets its first backup within the hour, or at once with `xctl backups now`.")?;
+    }
+    let is_well = overview.is_enabled && overview.problems.is_empty() && overview.unprotected_claims == 0;
+    Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -97,7 +97,8 @@ fn to_json(status: &ClusterStatusResponse) -> Value {
     json!({
         "clusterId": status.cluster_id, "leader": status.leader, "term": status.term,
         "answeredBy": status.answered_by, "revision": status.revision, "version": status.version,
-        "backupProblems": status.backup_problems, "unfinishedUpgrade": unfinished_upgrade,
+        "backupProblems": status.backup_problems, "unprotectedClaims": status.unprotected_claims,
+        "unfinishedUpgrade": unfinished_upgrade,
         "masters": masters.collect::<Vec<_>>(), "exitCode": diagnosis::diagnose(status).condition.exit_code(),
     })
 }
@@ -112,6 +113,9 @@ fn print_status(status: &ClusterStatusResponse, out: &mut Output) -> Result<()> 
     out.line(format!("version   {}", status.version))?;
     out.line(format!("leader    {leader} (term {})", status.term))?;
     out.line(format!("revision  {}", status.revision))?;
+    if status.unprotected_claims > 0 {
+        out.line(format!("claims    {} unprotected: see `xctl backups status`", status.unprotected_claims))?;
+    }
     if let Some(upgrade) = finish_upgrade::find_unfinished(status) {
         out.line(format!("upgrade   unfinished: {}", finish_upgrade::outlook(&upgrade)))?;
     }

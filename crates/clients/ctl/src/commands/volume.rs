@@ -8,7 +8,6 @@ mod compare;
 pub(crate) mod move_to_node;
 mod replicate;
 mod restore;
-pub(crate) mod sleeping_users;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, Subcommand};

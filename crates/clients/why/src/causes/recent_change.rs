@@ -189,7 +189,9 @@ fn describe(facts: &ClusterFacts, change: &ObjectChange) -> String {
         other => other.past_verb().to_owned(),
     };
     let remedy = match kind.as_str() {
-        "Secret" => "; the history keeps no values of Secrets".to_owned(),
+        "Secret" if change.action != WriteAction::Delete => {
+            "; the history keeps no values of Secrets".to_owned()
+        }
         _ if is_undo(facts, change) => " back to what it was before".to_owned(),
         "Namespace" if change.action == WriteAction::Delete => {
             format!("; `xctl undo -n {name} --to {}` takes that back", change.revision - 1)

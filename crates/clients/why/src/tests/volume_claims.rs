@@ -184,7 +184,7 @@ fn restore_has_failed_or_waits_for_a_node() {
         RestorePhase::Checking,
         "node n2 may still have the data: start it",
         &expect![
-            "PersistentVolumeClaim data may lack its data, because the cluster was restored; the leader keeps asking its node. The last attempt has failed: node n2 may still have the data: start it."
+            "PersistentVolumeClaim data may lack its data, because the cluster was restored; the leader keeps asking the nodes. The last attempt has failed: node n2 may still have the data: start it."
         ],
     );
 }

@@ -13,6 +13,7 @@ use xebec_model::{
     ClaimPhase, ReclaimPolicy, VolumeBindingMode, VolumePhase, event, persistent_volume as pv,
     persistent_volume_claim as pvc, storage_class,
 };
+use xebec_volume_records::lineage::Lineage;
 use xebec_volume_records::local_disk::is_local_disk;
 use xebec_volume_records::local_path::{EARLIER_CLAIM, folder_node};
 use xebec_volume_records::replicated::is_replicated;
@@ -110,6 +111,9 @@ fn is_expired_claim_event(view: &dyn ClusterView, event: &Object) -> bool {
 }
 
 fn find_volume(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
+    if local_path::hold_without_data(view, claim, plan) {
+        return;
+    }
     let class = class_name(claim).and_then(|name| view.get(STORAGE_CLASSES, "", name));
     let reserved = view.linked(&StorageLink::VolumesOfClaim(claim.namespace().into(), claim.name().into()));
     let reserved = smallest_fit(claim, reserved.into_iter().filter(|volume| is_reserved_for(volume, claim)));
@@ -189,6 +193,10 @@ fn reserve(volume: &Object, claim: &Object, plan: &mut Plan) {
     if pv::spec::claim_ref::NAME.get(volume).is_empty() {
         metadata::ANNOTATIONS.insert(&mut reserved, BOUND_BY_CONTROLLER, "yes");
     }
+    if folder_node(volume).is_some() && is_retained_for(volume, claim) {
+        // It would otherwise follow from the new claim.
+        Lineage::from_volume(volume).set(&mut reserved);
+    }
     pv::spec::CLAIM_REF.set(&mut reserved, claim_reference(claim));
     plan.update(volume, reserved);
 }
@@ -230,6 +238,14 @@ fn follow_volume(
         let mut moved = claim.clone();
         metadata::ANNOTATIONS.insert(&mut moved, SELECTED_NODE, node);
         plan.update(claim, moved);
+    } else if folder_node(&volume).is_some()
+        && pv::spec::claim_ref::UID.get(&volume) == claim.uid()
+        && Lineage::from_claim(claim) != Lineage::from_volume(&volume)
+    {
+        // An undo has only the claim to read it from.
+        let mut descended = claim.clone();
+        Lineage::from_volume(&volume).set(&mut descended);
+        plan.update(claim, descended);
     } else if pvc::status::PHASE.is(claim, ClaimPhase::Bound) {
         expansion::reconcile(view, claim, &volume, now, plan);
     } else if pv::status::PHASE.is(&volume, VolumePhase::Bound) {

@@ -17,6 +17,7 @@ use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{
     container, persistent_volume as pv, persistent_volume_claim as pvc, storage_class, workload,
 };
+use xebec_volume_records::lineage::Lineage;
 use xebec_volume_records::local_disk::{
     LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER, is_local_disk, makes_local_disks,
 };
@@ -145,6 +146,9 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
     if view.get(VOLUMES, "", volume.name()).is_some() {
         let message = format!("volume {:?} exists, but is no longer reserved for this claim", volume.name());
         return warn(view, claim, "ProvisioningFailed", message, plan);
+    }
+    if earlier_data.is_some() {
+        Lineage::from_claim(claim).set(&mut volume);
     }
     if let Some(backup) = backup {
         let order = RestoreOrder::new("0".to_owned(), BackupChoice::Named(backup.to_owned()));

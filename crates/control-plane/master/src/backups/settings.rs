@@ -3,19 +3,23 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use xebec_apimachinery::error::ApiError;
+use xebec_backup_rules::retention::BackupRetention;
+use xebec_backup_rules::schedule::BackupSchedule;
+use xebec_backup_rules::target_writer::TargetRole;
 use xebec_kinds::batch::CronSchedule;
+use xebec_raft::RaftNode;
 use xebec_state::{Key, State};
 
 use super::RECORDS;
-use super::retention::BackupRetention;
+use super::stored_record::replace_record;
+use super::upkeep_record::UpkeepRecord;
 use crate::pki::SealingKey;
 
 const SEALED_NAME: &str = "the keys of backups";
-/// A backup is overdue after one period of the schedule, within these bounds.
-const MIN_DELAY: SignedDuration = SignedDuration::from_hours(1);
-const MAX_DELAY: SignedDuration = SignedDuration::from_hours(6);
+pub(crate) const DEFAULT_READ_BACK_DAYS: u32 = 30;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -31,6 +35,18 @@ pub(crate) struct BackupSettings {
     pub(crate) since: Timestamp,
     /// The [`BackupKeys`], under the masters' sealing key.
     pub(crate) sealed_keys: String,
+    #[serde(default)]
+    pub(crate) role: TargetRole,
+    /// The IDs of the clusters from whose objects this one descends, the oldest first.
+    #[serde(default)]
+    pub(crate) ancestors: Vec<String>,
+    /// So many daily checks read all data back. With 0 they read none.
+    #[serde(default = "default_read_back_days")]
+    pub(crate) read_back_days: u32,
+}
+
+fn default_read_back_days() -> u32 {
+    DEFAULT_READ_BACK_DAYS
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -53,35 +69,53 @@ impl BackupSettings {
         serde_json::from_slice(&state.get(&Self::key())?.value).ok()
     }
 
-    /// When a repeated job is due. It is at once if it has never run on this repository, or only by a clock that was
-    /// far ahead.
-    pub(crate) fn next_time(
+    /// Stores what `change` makes of the present settings, unless that is `None`.
+    pub(crate) async fn replace(
+        node: &RaftNode,
+        term: Option<u64>,
+        change: impl Fn(Option<Self>) -> Option<Self>,
+    ) -> Result<(), ApiError> {
+        replace_record(node, Self::key(), term, |state| change(Self::load(state))).await
+    }
+
+    /// Does nothing if the cluster has got another repository meanwhile.
+    pub(crate) async fn store_role(
         &self,
-        last: Option<Timestamp>,
-        now: Timestamp,
-        after: impl Fn(Timestamp) -> Option<Timestamp>,
-    ) -> Option<Timestamp> {
-        let is_plausible = |time: &Timestamp| time.duration_since(now) < MIN_DELAY;
-        let since = Some(self.since).filter(is_plausible).unwrap_or(Timestamp::UNIX_EPOCH);
-        last.filter(|last| is_plausible(last) && *last >= since).map_or(Some(since), after)
+        node: &RaftNode,
+        term: Option<u64>,
+        role: TargetRole,
+    ) -> Result<(), ApiError> {
+        let adjust = |record: &mut UpkeepRecord| match role {
+            // The earlier writer has pruned, which is no loss.
+            TargetRole::Writer => record.inventory.forget_count(),
+            TargetRole::Heir => {}
+            TargetRole::Standby | TargetRole::Reader => record.drop_requests(),
+        };
+        UpkeepRecord::edit(node, term, adjust).await?;
+        let change = |stored: Option<Self>| {
+            Some(Self { role, ..stored.filter(|stored| stored.repository_id == self.repository_id)? })
+        };
+        Self::replace(node, term, change).await
     }
 
-    /// When a backup is due whose last one was at `last`. `None` if none ever is.
-    pub(crate) fn due_time(&self, last: Option<Timestamp>, now: Timestamp) -> Option<DueTime> {
-        if !self.is_enabled {
-            return None;
+    /// That of the setting, whoever writes.
+    pub(crate) fn parse_schedule(&self) -> Option<BackupSchedule> {
+        Some(BackupSchedule { cron: CronSchedule::parse(&self.schedule).ok()?, since: self.since })
+    }
+
+    /// `None` while this cluster makes no backups.
+    pub(crate) fn find_own_schedule(&self) -> Option<BackupSchedule> {
+        if self.is_enabled && self.role == TargetRole::Writer { self.parse_schedule() } else { None }
+    }
+
+    /// Why a user's request for a backup is not served.
+    pub(crate) fn find_refusal(settings: Option<&Self>) -> Option<&'static str> {
+        match settings.filter(|settings| settings.is_enabled) {
+            Some(settings) if settings.role.takes_requests() => None,
+            Some(settings) => settings.role.describe_limit(),
+            None => Some(super::target::NOT_ENABLED),
         }
-        let schedule = CronSchedule::parse(&self.schedule).ok()?;
-        let due_at = self.next_time(last, now, |last| schedule.next_run(last, last))?;
-        let period = schedule.next_run(due_at, due_at).map_or(MAX_DELAY, |next| next.duration_since(due_at));
-        Some(DueTime { due_at, overdue_at: due_at.checked_add(period.clamp(MIN_DELAY, MAX_DELAY)).ok()? })
     }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct DueTime {
-    pub(crate) due_at: Timestamp,
-    pub(crate) overdue_at: Timestamp,
 }
 
 impl BackupKeys {
@@ -91,38 +125,5 @@ impl BackupKeys {
 
     pub(crate) fn unseal(sealed: &str, sealing_key: &[u8]) -> Result<Self> {
         Ok(serde_json::from_str(&SealingKey::new(sealing_key)?.decrypt(SEALED_NAME, sealed)?)?)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    impl BackupSettings {
-        pub(crate) fn sample(schedule: &str, since: Timestamp) -> Self {
-            Self {
-                target: "/b/".to_owned(),
-                is_enabled: true,
-                schedule: schedule.to_owned(),
-                retention: BackupRetention::default(),
-                repository_id: String::new(),
-                since,
-                sealed_keys: String::new(),
-            }
-        }
-    }
-
-    #[test]
-    fn a_backup_is_due_at_the_next_run_or_at_once_for_a_new_repository() {
-        let time = |text: &str| format!("2026-03-{text}:00Z").parse::<Timestamp>().expect("a time");
-        let due = |schedule: &str, last: Option<&str>| {
-            let settings = BackupSettings::sample(schedule, time("02T12:00"));
-            settings.due_time(last.map(time), time("09T00:00")).map(|it| [it.due_at, it.overdue_at])
-        };
-        assert_eq!(due("0 3 * * *", None), Some(["02T12:00", "02T18:00"].map(time)));
-        assert_eq!(due("0 3 * * *", Some("01T03:00")), Some(["02T12:00", "02T18:00"].map(time)));
-        assert_eq!(due("0 3 * * *", Some("03T03:00")), Some(["04T03:00", "04T09:00"].map(time)));
-        assert_eq!(due("0 3 * * *", Some("30T03:00")), Some(["02T12:00", "02T18:00"].map(time)));
-        assert_eq!(due("@every 5m", Some("03T03:00")), Some(["03T03:05", "03T04:05"].map(time)));
     }
 }

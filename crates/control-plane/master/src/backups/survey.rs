@@ -1,9 +1,11 @@
 //! What the stored objects say about the backups of each claim, and of the whole cluster. Pure.
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time::rfc3339;
 use xebec_apiserver::store::decode_entry;
+use xebec_backup_rules::listing::{ClaimData, ClaimName};
+use xebec_backup_rules::schedule::{BackupSchedule, DueTime, update_status};
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
@@ -11,16 +13,13 @@ use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
 use xebec_model::{namespace, node};
 use xebec_rpc::v1::{self, BackupOverview};
 use xebec_state::{Key, State};
-use xebec_volume_records::local_path::{EARLIER_CLAIM, folder_node};
+use xebec_volume_records::lineage::Lineage;
+use xebec_volume_records::local_path::folder_node;
 use xebec_volume_records::volume_backup::BackupStatus;
 use xebec_volume_rules::backup_policy::{BACKUP, is_scheduled};
 
-use super::settings::{BackupSettings, DueTime};
+use super::settings::BackupSettings;
 use super::upkeep_record::UpkeepRecord;
-
-/// An undone claim has data, but its new volume knows of no backup. The objects are saved with its first one, so its
-/// user gets this long to create the Secrets again.
-const UNDONE_CLAIM_DELAY: SignedDuration = SignedDuration::from_hours(1);
 
 /// A claim with its volume.
 #[derive(Clone)]
@@ -48,33 +47,28 @@ impl BoundClaim {
         (claim_ref::UID.get(&volume) == claim.uid()).then_some(Self { claim, volume, status })
     }
 
-    /// A new claim waits for the schedule.
-    pub(crate) fn due_time(&self, settings: &BackupSettings, now: Timestamp) -> Option<DueTime> {
-        if !is_scheduled(&self.claim) || folder_node(&self.volume).is_none() {
-            return None;
-        }
-        if let Some(last) = &self.status.last {
-            return settings.due_time(Some(last.time), now);
-        }
-        let created_at = CREATION_TIMESTAMP.find(&self.volume);
-        let mut time = settings.due_time(created_at, now)?;
-        if self.volume.annotation(EARLIER_CLAIM).is_some()
-            && let Some(latest) = created_at.and_then(|time| time.checked_add(UNDONE_CLAIM_DELAY).ok())
-        {
-            time.due_at = time.due_at.min(latest);
-        }
-        Some(time)
+    pub(crate) fn describe_data(&self, state: &State) -> ClaimData {
+        describe_data(state, &self.volume)
     }
 
-    /// The status as it follows from the settings and the time.
-    pub(crate) fn current_status(&self, settings: &BackupSettings, now: Timestamp) -> BackupStatus {
-        let mut status = self.status.clone();
-        status.is_overdue = self.due_time(settings, now).is_some_and(|time| now >= time.overdue_at);
+    pub(crate) fn is_backed_up(&self) -> bool {
+        is_scheduled(&self.claim) && folder_node(&self.volume).is_some()
+    }
+
+    pub(crate) fn due_time(&self, schedule: &BackupSchedule, now: Timestamp) -> Option<DueTime> {
+        let created_at = CREATION_TIMESTAMP.find(&self.volume).unwrap_or_default();
+        if self.is_backed_up() { schedule.claim_due_time(&self.status, created_at, now) } else { None }
+    }
+
+    /// The status as it follows from the time. `schedule` is `None` while the cluster makes no backups.
+    pub(crate) fn current_status(&self, schedule: Option<&BackupSchedule>, now: Timestamp) -> BackupStatus {
+        let due = schedule.and_then(|schedule| self.due_time(schedule, now));
+        let mut status = update_status(&self.status, schedule, due, now);
         let is_built_in = folder_node(&self.volume).is_some();
-        if !settings.is_enabled || !is_built_in {
+        if schedule.is_none() || !is_built_in {
             status.error.clear();
         }
-        if settings.is_enabled && !is_built_in && is_scheduled(&self.claim) {
+        if schedule.is_some() && !is_built_in && is_scheduled(&self.claim) {
             status.error = format!(
                 "only volumes of the built-in classes are backed up: protect it otherwise, and annotate it with {BACKUP}=false"
             );
@@ -83,14 +77,36 @@ impl BoundClaim {
     }
 }
 
+pub(crate) fn describe_data(state: &State, volume: &Object) -> ClaimData {
+    let namespace = claim_ref::NAMESPACE.get(volume);
+    ClaimData {
+        name: ClaimName {
+            namespace: namespace.to_owned(),
+            namespace_uid: find_namespace_uid(state, namespace),
+            claim: claim_ref::NAME.get(volume).to_owned(),
+        },
+        origin_uid: Lineage::from_volume(volume).origin_uid,
+        last: BackupStatus::from_volume(volume).last,
+        created_at: CREATION_TIMESTAMP.find(volume).unwrap_or_default(),
+    }
+}
+
+pub(crate) fn find_claim_data(state: &State, namespace: &str, name: &str) -> Option<ClaimData> {
+    Some(BoundClaim::find(state, namespace, name)?.describe_data(state))
+}
+
+pub(crate) fn is_any_backup_requested(claims: &[BoundClaim], record: &UpkeepRecord) -> bool {
+    record.are_objects_requested() || claims.iter().any(|bound| bound.status.is_requested())
+}
+
 /// The objects follow the schedule, and also the end of each claim's backup.
 pub(crate) fn objects_due_time(
     claims: &[BoundClaim],
     record: &UpkeepRecord,
-    settings: &BackupSettings,
+    schedule: &BackupSchedule,
     now: Timestamp,
 ) -> Option<DueTime> {
-    let mut time = settings.due_time(record.objects_saved_at, now)?;
+    let mut time = schedule.due_time(record.objects_saved_at, now)?;
     let ends = claims.iter().filter_map(|bound| Some(bound.status.last.as_ref()?.ended_at));
     if let Some(newest) = ends.filter(|end| *end <= now).max()
         && record.objects_saved_at < Some(newest)
@@ -111,10 +127,53 @@ pub(crate) fn find_node(state: &State, name: &str) -> Option<Object> {
 
 /// It needs no leader, so it also tells of one that makes no backups.
 pub(crate) fn overview(state: &State, now: Timestamp) -> BackupOverview {
-    let Some(settings) = BackupSettings::load(state) else { return BackupOverview::default() };
+    let settings = BackupSettings::load(state);
     let record = UpkeepRecord::load(state);
+    let claims = BoundClaim::list(state);
+    let schedule = settings.as_ref().and_then(BackupSettings::find_own_schedule);
+    let mut overview = settings.map(|settings| describe_target(&settings, &record)).unwrap_or_default();
+    overview.is_backup_requested = is_any_backup_requested(&claims, &record);
+    if let Some(schedule) = &schedule {
+        for (subject, error, time) in [
+            (
+                "the backup of the objects",
+                &record.objects_error,
+                schedule.due_time(record.objects_saved_at, now),
+            ),
+            (
+                "the check and pruning of the repository",
+                &record.prune_error,
+                schedule.prune_time(record.pruned_at, now),
+            ),
+        ] {
+            if !error.is_empty() {
+                overview.problems.push(format!("{subject} has failed: {error}"));
+            } else if time.is_some_and(|time| now >= time.overdue_at) {
+                overview.problems.push(format!("{subject} is overdue"));
+            }
+        }
+    }
+    for bound in claims.iter().filter(|bound| is_scheduled(&bound.claim)) {
+        let due = schedule.as_ref().and_then(|schedule| bound.due_time(schedule, now));
+        let status = bound.current_status(schedule.as_ref(), now);
+        overview.claims += 1;
+        overview.due_claims += u32::from(due.is_some_and(|time| now >= time.due_at));
+        overview.unprotected_claims += u32::from(status.find_gap().is_some());
+        if let Some(fault) = status.find_gap().filter(|gap| gap.is_fault()) {
+            overview.problems.push(format!(
+                "claim {}/{}: {fault}",
+                bound.claim.namespace(),
+                bound.claim.name()
+            ));
+        }
+    }
+    overview
+}
+
+fn describe_target(settings: &BackupSettings, record: &UpkeepRecord) -> BackupOverview {
     let retention = settings.retention;
-    let mut overview = BackupOverview {
+    let read_only_cause = if settings.is_enabled { settings.role.describe_limit() } else { None };
+    BackupOverview {
         target: settings.target.clone(),
         is_enabled: settings.is_enabled,
         schedule: settings.schedule.clone(),
@@ -124,44 +183,25 @@ pub(crate) fn overview(state: &State, now: Timestamp) -> BackupOverview {
             weekly: retention.weekly,
             monthly: retention.monthly,
         }),
+        read_back_days: settings.read_back_days,
+        read_only_cause: read_only_cause.unwrap_or_default().to_owned(),
+        problems: Vec::from_iter(read_only_cause.map(str::to_owned)),
         objects_saved_at: record.objects_saved_at.map(rfc3339).unwrap_or_default(),
         pruned_at: record.pruned_at.map(rfc3339).unwrap_or_default(),
         is_prune_requested: record.is_prune_requested(),
         prune_error: record.prune_error.clone(),
+        damaged_backups: record.inventory.count_damaged().try_into().unwrap_or(u32::MAX),
         ..BackupOverview::default()
-    };
-    if !settings.is_enabled {
-        return overview;
     }
-    for (subject, error, time) in [
-        ("the backup of the objects", &record.objects_error, settings.due_time(record.objects_saved_at, now)),
-        ("the pruning and check of the repository", &record.prune_error, record.prune_time(&settings, now)),
-    ] {
-        if !error.is_empty() {
-            overview.problems.push(format!("{subject} has failed: {error}"));
-        } else if time.is_some_and(|time| now >= time.overdue_at) {
-            overview.problems.push(format!("{subject} is overdue"));
-        }
-    }
-    for bound in BoundClaim::list(state).iter().filter(|bound| is_scheduled(&bound.claim)) {
-        overview.claims += 1;
-        overview.due_claims +=
-            u32::from(bound.due_time(&settings, now).is_some_and(|time| now >= time.due_at));
-        if let Some(problem) = bound.current_status(&settings, now).problem() {
-            overview.problems.push(format!(
-                "claim {}/{}: {problem}",
-                bound.claim.namespace(),
-                bound.claim.name()
-            ));
-        }
-    }
-    overview
 }
 
 #[cfg(test)]
 mod tests {
+    use xebec_backup_rules::retention::BackupRetention;
+    use xebec_backup_rules::target_writer::TargetRole;
     use xebec_json::{Value, json};
     use xebec_state::{Operation, Transaction};
+    use xebec_volume_records::local_path::EARLIER_CLAIM;
     use xebec_volume_records::volume_backup::LastBackup;
     use xebec_volume_records::volume_move::place_on_node;
 
@@ -173,7 +213,18 @@ mod tests {
     }
 
     fn settings() -> BackupSettings {
-        BackupSettings::sample("0 3 * * *", time("01T00:00"))
+        BackupSettings {
+            target: "/b/".to_owned(),
+            is_enabled: true,
+            schedule: "0 3 * * *".to_owned(),
+            retention: BackupRetention::default(),
+            repository_id: String::new(),
+            since: time("01T00:00"),
+            sealed_keys: String::new(),
+            role: TargetRole::Writer,
+            ancestors: Vec::new(),
+            read_back_days: 30,
+        }
     }
 
     /// Both objects get the annotations, and were created at noon of the second day.
@@ -212,15 +263,15 @@ mod tests {
                 overview.problems.iter().filter_map(|problem| problem.strip_prefix("claim shop/"));
             let problems =
                 Vec::from_iter(of_claims.map(|problem| problem.split(" of the").next().unwrap_or_default()));
-            format!("{} of {} due; {}", overview.due_claims, overview.claims, problems.join("; "))
+            let BackupOverview { due_claims, unprotected_claims, claims, .. } = overview;
+            format!("{due_claims} of {claims} due, {unprotected_claims} unprotected; {}", problems.join("; "))
         };
         assert_eq!(
-            ["02T12:59", "02T13:00", "03T03:00", "03T09:00"].map(describe),
+            ["02T12:29", "02T12:30", "02T18:30"].map(describe),
             [
-                "0 of 3 due; share: only volumes",
-                "1 of 3 due; share: only volumes",
-                "2 of 3 due; share: only volumes",
-                "2 of 3 due; data: its backup is overdue; share: only volumes; undone: its backup is overdue",
+                "0 of 3 due, 3 unprotected; share: only volumes",
+                "2 of 3 due, 3 unprotected; share: only volumes",
+                "2 of 3 due, 3 unprotected; data: its backup is overdue; share: only volumes; undone: its backup is overdue",
             ]
         );
     }
@@ -236,7 +287,8 @@ mod tests {
         });
         let due_at = |saved_at: &str| {
             let record = UpkeepRecord { objects_saved_at: Some(time(saved_at)), ..UpkeepRecord::default() };
-            objects_due_time(&[claim.clone()], &record, &settings(), time("03T06:00")).map(|it| it.due_at)
+            let schedule = settings().find_own_schedule().expect("it writes");
+            objects_due_time(&[claim.clone()], &record, &schedule, time("03T06:00")).map(|it| it.due_at)
         };
         assert_eq!(["03T03:45", "03T05:01"].map(due_at), [Some(time("03T05:00")), Some(time("04T03:00"))]);
     }

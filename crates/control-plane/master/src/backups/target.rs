@@ -3,11 +3,12 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use futures::{StreamExt as _, TryStreamExt as _};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use xebec_cluster_backup::BackupLocation;
+use xebec_cluster_backup::s3::RetryPolicy;
 use xebec_node_rpc::v1::folders_client::FoldersClient;
 use xebec_node_rpc::v1::worker_job::Task;
 use xebec_node_rpc::v1::{JobResult, RepositoryKey, WorkerJob};
@@ -16,6 +17,7 @@ use xebec_volume_backup::{
 };
 
 use super::settings::{BackupKeys, BackupSettings};
+use super::writer_mark::WriterMark;
 use crate::master::MasterContext;
 
 pub(crate) const NOT_ENABLED: &str =
@@ -25,18 +27,27 @@ pub(crate) struct BackupTarget {
     pub(crate) folder: BackupLocation,
     pub(crate) keys: BackupKeys,
     pub(crate) repository_id: String,
+    /// The IDs of this cluster's ancestors, and its own.
+    pub(crate) own_clusters: Vec<String>,
 }
 
 impl BackupTarget {
-    pub(crate) fn new(target: &str, keys: BackupKeys, repository_id: String) -> Result<Self> {
+    /// For a target whose repository is still to be opened.
+    pub(crate) fn new(target: &str, keys: BackupKeys) -> Result<Self> {
         let folder = BackupLocation::parse(Path::new(target), |name| keys.variables.get(name).cloned())?;
-        Ok(Self { folder, keys, repository_id })
+        Ok(Self { folder, keys, repository_id: String::new(), own_clusters: Vec::new() })
     }
 
     pub(crate) fn load(master: &MasterContext) -> Result<Self> {
         let settings = BackupSettings::load(&master.node.state()).context(NOT_ENABLED)?;
         let keys = BackupKeys::unseal(&settings.sealed_keys, &master.sealing_key)?;
-        Self::new(&settings.target, keys, settings.repository_id)
+        let own_clusters = settings.ancestors.into_iter().chain([master.cluster_id.clone()]).collect();
+        Ok(Self { repository_id: settings.repository_id, own_clusters, ..Self::new(&settings.target, keys)? })
+    }
+
+    /// Nothing can tell a user who waits why a bucket takes minutes.
+    pub(crate) fn for_user(self) -> Self {
+        Self { folder: self.folder.with_retries(RetryPolicy::BRIEF), ..self }
     }
 
     pub(crate) fn storage(&self, access: StorageAccess) -> RepositoryStorage {
@@ -65,6 +76,24 @@ impl BackupTarget {
         Ok(RunningJob::new(WorkerChannel { sender, messages }, self.storage(access)))
     }
 
+    /// Fails unless a majority confirms this master's term, and no other cluster has taken the target.
+    pub(crate) fn leader_fence(&self, master: &MasterContext, term: u64) -> StorageFence {
+        let captured = (master.node.clone(), master.cluster_id.clone(), self.folder.clone());
+        Arc::new(move || {
+            let (node, cluster_id, folder) = captured.clone();
+            Box::pin(async move {
+                node.barrier().await?;
+                ensure!(node.leadership().borrow().leading == Some(term), "this master no longer leads");
+                WriterMark::check_not_taken(&folder, &cluster_id).await
+            })
+        })
+    }
+
+    /// Lets a worker change the repository behind [`Self::leader_fence`].
+    pub(crate) fn leader_access(&self, master: &MasterContext, term: u64) -> StorageAccess {
+        StorageAccess::Lead(self.leader_fence(master, term))
+    }
+
     fn job(&self, task: Task) -> WorkerJob {
         let key = RepositoryKey {
             repository_id: self.repository_id.clone(),
@@ -76,18 +105,4 @@ impl BackupTarget {
 
 pub(crate) fn node_error(node: &str, status: &Status) -> anyhow::Error {
     anyhow!("node {node}: {}", status.message())
-}
-
-/// Lets a worker change the repository for as long as a majority confirms this master's term.
-pub(crate) fn leader_access(master: &MasterContext, term: u64) -> StorageAccess {
-    let node = master.node.clone();
-    let fence: StorageFence = Arc::new(move || {
-        let node = node.clone();
-        Box::pin(async move {
-            node.barrier().await?;
-            anyhow::ensure!(node.leadership().borrow().leading == Some(term), "this master no longer leads");
-            Ok(())
-        })
-    });
-    StorageAccess::Lead(fence)
 }

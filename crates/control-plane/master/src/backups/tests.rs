@@ -6,10 +6,11 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use xebec_backup_rules::retention::BackupRetention;
+use xebec_backup_rules::target_writer::TargetRole;
 use xebec_cluster_backup::file_names::{file_name, list_times};
 use xebec_cluster_backup::{BackupFile, BackupLocation};
 
-use super::retention::BackupRetention;
 use super::settings::{BackupKeys, BackupSettings};
 use super::upkeep_record::UpkeepRecord;
 
@@ -42,6 +43,9 @@ async fn released_objects_have_the_settings_the_keys_and_the_upkeep() {
         repository_id: "94cdd0c99ac64a4c7cfef393db8c3a495c00c02d37f304b56d2c8e5780b25e9a".to_owned(),
         since: time("20:59:25.305961844"),
         sealed_keys: settings.sealed_keys.clone(),
+        role: TargetRole::Writer,
+        ancestors: Vec::new(),
+        read_back_days: 30,
     };
     assert_eq!(settings, expected);
 

@@ -1,37 +1,38 @@
 //! What the leader remembers about the target as a whole: the last backup of the objects, and the last pruning.
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::error::ApiError;
+use xebec_backup_rules::pruning::TargetInventory;
 use xebec_raft::RaftNode;
-use xebec_state::{Key, Precondition, State, Transaction, TransactionReply};
+use xebec_state::{Key, State};
 
 use super::RECORDS;
-use super::settings::{BackupSettings, DueTime};
-use crate::json_record::put_json;
-use crate::services::cluster::api_error;
-
-/// Less than a day, so that a pruning follows each daily backup.
-const PRUNE_INTERVAL: SignedDuration = SignedDuration::from_hours(23);
-const MAX_ATTEMPTS: usize = 5;
+use super::stored_record::replace_record;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(crate) struct UpkeepRecord {
     pub(crate) objects_saved_at: Option<Timestamp>,
     pub(crate) objects_error: String,
+    pub(crate) objects_requests: u64,
+    pub(crate) served_objects_requests: u64,
     pub(crate) pruned_at: Option<Timestamp>,
     pub(crate) prune_error: String,
-    /// From before a pruning removes anything, until none of its removals can still arrive. No backup runs meanwhile.
+    /// From before a check changes anything, until no change of it or of its pruning can still arrive. No backup runs
+    /// meanwhile.
     pub(crate) is_pruning: bool,
+    /// A backup has failed for lack of room. What it has stored would make all others fail too.
+    pub(crate) has_leftovers: bool,
     pub(crate) prune_requests: u64,
     pub(crate) served_prune_requests: u64,
-    /// The checks that have passed. It tells which part of the data is read next.
+    /// The checks that have ended. It tells which part of the data is read next.
     pub(crate) checks: u32,
+    pub(crate) inventory: TargetInventory,
 }
 
 impl UpkeepRecord {
-    fn key() -> Key {
+    pub(crate) fn key() -> Key {
         Key::new(RECORDS, "", "upkeep")
     }
 
@@ -48,35 +49,25 @@ impl UpkeepRecord {
         term: Option<u64>,
         change: impl Fn(&mut Self),
     ) -> Result<(), ApiError> {
-        for _ in 0..MAX_ATTEMPTS {
-            let state = node.state();
-            let mut record = Self::load(&state);
+        let derive = |state: &State| {
+            let mut record = Self::load(state);
             change(&mut record);
-            let unchanged = match state.get(&Self::key()) {
-                Some(entry) => Precondition::AtRevision(Self::key(), entry.revision),
-                None => Precondition::Absent(Self::key()),
-            };
-            let transaction = Transaction {
-                preconditions: vec![unchanged],
-                operations: vec![put_json(Self::key(), &record)],
-                fence: term,
-                ..Transaction::default()
-            };
-            if let TransactionReply::Applied { .. } = node.propose(&transaction).await.map_err(api_error)? {
-                return Ok(());
-            }
-            node.barrier().await.map_err(api_error)?;
-        }
-        Err(ApiError::new(Reason::Conflict, "the record of backups has changed meanwhile: try again"))
+            Some(record)
+        };
+        replace_record(node, Self::key(), term, derive).await
     }
 
     pub(crate) fn is_prune_requested(&self) -> bool {
         self.prune_requests > self.served_prune_requests
     }
 
-    pub(crate) fn prune_time(&self, settings: &BackupSettings, now: Timestamp) -> Option<DueTime> {
-        let due_at = settings.next_time(self.pruned_at, now, |last| last.checked_add(PRUNE_INTERVAL).ok())?;
-        let overdue_at = due_at.checked_add(PRUNE_INTERVAL).ok()?;
-        settings.is_enabled.then_some(DueTime { due_at, overdue_at })
+    pub(crate) fn are_objects_requested(&self) -> bool {
+        self.objects_requests > self.served_objects_requests
+    }
+
+    /// For a cluster that does not write to the target.
+    pub(crate) fn drop_requests(&mut self) {
+        self.served_objects_requests = self.objects_requests;
+        self.served_prune_requests = self.prune_requests;
     }
 }

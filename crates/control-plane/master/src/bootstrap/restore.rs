@@ -11,18 +11,17 @@ use futures::future::join_all;
 use jiff::Timestamp;
 use xebec_apiserver::store::decode_entry;
 use xebec_cluster_backup::{VerifiedArchive, staging};
-use xebec_model::object::metadata::RESOURCE_VERSION;
-use xebec_model::{config_map, persistent_volume};
+use xebec_model::config_map;
 use xebec_raft::EncryptionPlan;
 use xebec_raft::identity::Identity;
 use xebec_state::{Key, State, Transaction};
-use xebec_volume_records::replication::ReplicatedVolume;
 
 use super::{member_from_config, random_id, successor, write_founder_files};
 use crate::admin;
+use crate::backups::restored_state;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
-use crate::json_record::put_json;
+use crate::leader::volume_restores::new_order_id;
 use crate::pki::{ClusterKeys, PkiFiles, set_cluster_id};
 use crate::services::upgrade::UpgradeCountdown;
 
@@ -68,8 +67,11 @@ async fn install_archive(
 
     let identity = Identity::new(random_id(), &uuid::Uuid::new_v4().to_string());
     let epoch = revision_bound(state.revision() + 1, taken_at_us, now.as_microsecond());
+    let operations = restored_state::plan_changes(&state, &new_order_id());
+    if !operations.is_empty() {
+        state.apply(&Transaction { operations, ..Transaction::default() }, 0);
+    }
     set_cluster_id(&mut state, &identity.cluster_id, epoch);
-    distrust_replicated_volumes(&mut state);
     // The feature level stays that of the backup. If its upgrade is unfinished, the way back is open for a new week.
     state.apply(&UpgradeCountdown::cancellation(), 0);
     state = state.renumbered_after(epoch);
@@ -90,21 +92,6 @@ async fn install_archive(
     identity.store(dir)?;
     tracing::info!(cluster_id = identity.cluster_id, revision, "founded a cluster from a backup");
     Ok(())
-}
-
-/// Either copy may have gone on alone since the backup.
-fn distrust_replicated_volumes(state: &mut State) {
-    let resource = persistent_volume::KIND.plural;
-    let mut operations = Vec::new();
-    for mut volume in state.list(resource, None).filter_map(|(.., entry)| decode_entry(entry)) {
-        if ReplicatedVolume::distrust(&mut volume) {
-            RESOURCE_VERSION.remove(&mut volume);
-            operations.push(put_json(Key::new(resource, "", volume.name()), &volume));
-        }
-    }
-    if !operations.is_empty() {
-        state.apply(&Transaction { operations, ..Transaction::default() }, 0);
-    }
 }
 
 /// A revision that no client can have seen yet, given that a cluster writes less than once a microsecond.

@@ -1,12 +1,15 @@
-//! Makes the backups that are due: of the claims, then of the objects, and once a day it prunes the repository.
+//! Makes the backups that are due: of the claims, then of the objects, and once a day it checks and prunes
+//! the repository.
 //!
 //! rustic takes no locks, so this loop keeps pruning apart from backups. Only the leader reaches the target for either,
 //! and each removal first has a majority confirm its term. A record says that a pruning has begun. Whoever finds it
 //! without that pruning waits until no removal can be on its way any more.
 
+mod alarm;
 mod claims;
 mod objects;
 mod pruning;
+mod writer_watch;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,22 +20,22 @@ use jiff::{SignedDuration, Timestamp};
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 use xebec_apimachinery::backoff::Backoff;
+use xebec_backup_rules::schedule::{BackupSchedule, DueTime};
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
 use xebec_state::State;
 use xebec_volume_backup::FENCED_TIME;
 use xebec_volume_records::local_path::folder_node;
-use xebec_volume_records::volume_move::MOVE_TO;
-use xebec_volume_records::volume_restore::{BackupChoice, RestoreOrder, RestorePhase};
+use xebec_volume_records::operation::VolumeOperation;
 
+use self::alarm::{Alarm, to_instant};
 use self::claims::ClaimGroup;
 use crate::backups::RECORDS;
-use crate::backups::settings::{BackupSettings, DueTime};
+use crate::backups::settings::BackupSettings;
 use crate::backups::survey::{BoundClaim, objects_due_time};
 use crate::backups::upkeep_record::UpkeepRecord;
 use crate::leader::LeaderTerm;
-use crate::leader::volume_restores::new_order_id;
-use crate::leader::volume_tasks::{PAUSE, VolumeWriter};
+use crate::leader::volume_tasks::{PAUSE, RunningBackups, VolumeWriter};
 use crate::master::MasterContext;
 
 const COMPONENT: &str = "volume-backups";
@@ -43,8 +46,6 @@ const FENCE_WAIT: Duration = FENCED_TIME.saturating_add(Duration::from_secs(5));
 const FIRST_RETRY_DELAY: Duration = Duration::from_secs(5);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(30 * 60);
 const BACKOFF: Backoff = Backoff::new(FIRST_RETRY_DELAY, MAX_RETRY_DELAY);
-/// The clock may be set meanwhile.
-const MAX_SLEEP: Duration = Duration::from_secs(10 * 60);
 /// An urgent pruning holds new backups up, but not while it waits for one that has run for longer than this.
 const MAX_PRUNING_WAIT: Duration = Duration::from_secs(3600);
 /// The objects wait for the backups of claims, but no longer than this.
@@ -55,6 +56,12 @@ enum JobSubject {
     Volume(String),
     Objects,
     Pruning,
+}
+
+impl JobSubject {
+    fn volume(&self) -> Option<String> {
+        if let Self::Volume(name) = self { Some(name.clone()) } else { None }
+    }
 }
 
 struct BackupJob {
@@ -87,44 +94,56 @@ struct BackupLoop {
     rests: HashMap<JobSubject, JobRest>,
     /// When every change of an earlier leader or a dropped job has arrived, or never will.
     fenced_at: Instant,
-    wake_at: Instant,
+    alarm: Alarm,
+    running: RunningBackups,
 }
 
 /// Runs until the term ends.
-pub(crate) async fn run(term: LeaderTerm, master: Arc<MasterContext>) {
-    let mut revisions = term.context.revisions.clone();
-    let mut backups = BackupLoop {
-        context: JobContext { writer: VolumeWriter { term, component: COMPONENT }, master },
+pub(crate) async fn run(term: LeaderTerm, master: Arc<MasterContext>, running: RunningBackups) {
+    let context = JobContext { writer: VolumeWriter { term, component: COMPONENT }, master };
+    let backups = BackupLoop {
+        context: context.clone(),
         settings: None,
         jobs: Vec::new(),
         rests: HashMap::new(),
         fenced_at: Instant::now() + FENCE_WAIT,
-        wake_at: Instant::now(),
+        alarm: Alarm(Instant::now()),
+        running,
     };
-    let mut seen_changes = None;
-    loop {
-        let state = backups.context.master.node.state();
-        let changes =
-            Some([RECORDS, VOLUMES.plural, CLAIMS.plural].map(|resource| state.changed_at(resource)));
-        if changes != seen_changes || Instant::now() >= backups.wake_at {
-            seen_changes = changes;
-            Box::pin(backups.make_pass(&state)).await;
-        }
-        drop(state);
-        sleep(PAUSE).await;
-        let wake_at = backups.wake_at;
-        tokio::select! {
-            biased;
-            () = backups.reap_job() => seen_changes = None,
-            changed = revisions.changed() => if changed.is_err() { return },
-            () = sleep_until(wake_at) => {}
-        }
+    tokio::select! {
+        () = backups.run() => {}
+        never = context.watch_writer() => match never {},
     }
 }
 
 impl BackupLoop {
+    async fn run(mut self) {
+        let mut revisions = self.context.writer.term.context.revisions.clone();
+        let mut seen_changes = None;
+        loop {
+            let state = self.context.master.node.state();
+            let changes =
+                Some([RECORDS, VOLUMES.plural, CLAIMS.plural].map(|resource| state.changed_at(resource)));
+            if changes != seen_changes || Instant::now() >= self.alarm.0 {
+                seen_changes = changes;
+                Box::pin(self.make_pass(&state)).await;
+                let subjects = self.jobs.iter().flat_map(|job| &job.subjects);
+                self.running.replace(subjects.filter_map(JobSubject::volume).collect());
+            }
+            drop(state);
+            sleep(PAUSE).await;
+            let wake_at = self.alarm.0;
+            tokio::select! {
+                biased;
+                () = self.reap_job() => seen_changes = None,
+                changed = revisions.changed() => if changed.is_err() { return },
+                () = sleep_until(wake_at) => {}
+            }
+        }
+    }
+
     async fn make_pass(&mut self, state: &State) {
-        self.wake_at = Instant::now() + MAX_SLEEP;
+        self.alarm = Alarm::latest();
         let settings = BackupSettings::load(state);
         if settings != self.settings {
             self.drop_jobs(|_| true);
@@ -132,14 +151,18 @@ impl BackupLoop {
             self.settings.clone_from(&settings);
         }
         let Some(settings) = settings else { return };
+        let schedule = settings.find_own_schedule();
         let mut claims = BoundClaim::list(state);
         for bound in &mut claims {
-            self.update_volume(bound, &settings).await;
+            self.update_status(bound, &settings, schedule.as_ref()).await;
         }
         // A restore would stop the pods, and then wait for the backup.
-        let restoring = claims.extract_if(.., |bound| RestoreOrder::find_active(&bound.volume).is_some());
-        let restoring = Vec::from_iter(restoring.map(|bound| subject_of(&bound)));
-        self.drop_jobs(|job| job.subjects.iter().any(|subject| restoring.contains(subject)));
+        let is_replaced = |bound: &mut BoundClaim| {
+            VolumeOperation::from_volume(&bound.volume)
+                .is_some_and(|it| !matches!(it, VolumeOperation::Move { .. }))
+        };
+        let replaced = Vec::from_iter(claims.extract_if(.., is_replaced).map(|bound| subject_of(&bound)));
+        self.drop_jobs(|job| job.subjects.iter().any(|subject| replaced.contains(subject)));
 
         let record = UpkeepRecord::load(state);
         if self.is_running(&JobSubject::Pruning) {
@@ -148,64 +171,71 @@ impl BackupLoop {
         if record.is_pruning {
             return self.end_lost_pruning().await;
         }
-        if !settings.is_enabled {
-            return;
-        }
-        let prune_time = record.prune_time(&settings, self.now());
+        let Some(schedule) = schedule else { return };
+        let prune_time = schedule.prune_time(record.pruned_at, self.now());
         let wants_pruning = self.is_wanted(&JobSubject::Pruning, prune_time, record.is_prune_requested());
         let is_urgent =
             record.is_prune_requested() || prune_time.is_some_and(|it| self.now() >= it.overdue_at);
         let may_wait = self.jobs.iter().all(|job| job.started_at.elapsed() < MAX_PRUNING_WAIT);
-        if !(wants_pruning && is_urgent && may_wait) {
-            self.start_claim_jobs(state, &claims, &settings);
+        if !((wants_pruning && is_urgent || record.has_leftovers) && may_wait) {
+            self.start_claim_jobs(state, &claims, &schedule);
         }
-        self.start_objects_job(&claims, &record, &settings);
-        if wants_pruning && self.jobs.is_empty() && self.has_come(self.fenced_at) {
+        self.start_objects_job(&claims, &record, &settings, &schedule);
+        if !(wants_pruning || record.has_leftovers)
+            || !self.jobs.is_empty()
+            || !self.alarm.pass_or_wake_at(self.fenced_at)
+        {
+            return;
+        }
+        if record.has_leftovers {
+            self.start(vec![JobSubject::Pruning], None, self.context.clone().free_leftovers());
+        } else {
             self.start(vec![JobSubject::Pruning], None, self.context.clone().prune(settings, record));
         }
     }
 
-    /// Brings a volume's status up to date, and has a restored cluster ask whether its data is still there.
-    async fn update_volume(&mut self, bound: &mut BoundClaim, settings: &BackupSettings) {
+    async fn update_status(
+        &mut self,
+        bound: &mut BoundClaim,
+        settings: &BackupSettings,
+        schedule: Option<&BackupSchedule>,
+    ) {
         let now = self.now();
-        if let Some(time) = bound.due_time(settings, now).filter(|time| time.overdue_at > now) {
-            self.has_passed(time.overdue_at);
+        if let Some(time) = schedule.and_then(|schedule| bound.due_time(schedule, now)) {
+            self.alarm.wake_at(to_instant(time.overdue_at, now));
         }
-        let mut changed = bound.volume.clone();
-        let status = bound.current_status(settings, now);
-        if let Some(last) = &status.last
-            && last.cluster_id != self.context.master.cluster_id
-            && RestoreOrder::find_active(&changed).is_none()
-        {
-            let order = RestoreOrder::new(new_order_id(), BackupChoice::Since(last.time));
-            RestoreOrder { phase: RestorePhase::Checking, ..order }.set(&mut changed);
-        } else if status == bound.status || changed.annotation(MOVE_TO).is_some() {
-            // The commit of a move fails if its volume has changed.
+        let mut status = bound.current_status(schedule, now);
+        // Long afterwards, it would take the target from a writer that only reboots.
+        if !settings.role.takes_requests() {
+            status.served_requests = status.requests;
+        }
+        // The commit of a move fails if its volume has changed.
+        if status == bound.status || !allows_backup(bound) {
             return;
         }
-        status.set(&mut changed);
-        bound.volume = changed.clone();
-        if let Err(error) = self.context.writer.update(changed).await {
+        status.set(&mut bound.volume);
+        bound.status = status;
+        if let Err(error) = self.context.writer.update(bound.volume.clone()).await {
             tracing::debug!(volume = bound.volume.name(), %error, "failed to update the status of backups");
-            self.has_come(Instant::now() + FIRST_RETRY_DELAY);
+            self.alarm.wake_at(Instant::now() + FIRST_RETRY_DELAY);
         }
     }
 
     async fn end_lost_pruning(&mut self) {
-        if !self.has_come(self.fenced_at) {
+        if !self.alarm.pass_or_wake_at(self.fenced_at) {
             return;
         }
         if let Err(error) = self.context.edit_record(|record| record.is_pruning = false).await {
             tracing::warn!(%error, "failed to record the end of an interrupted pruning");
-            self.has_come(Instant::now() + FIRST_RETRY_DELAY);
+            self.alarm.wake_at(Instant::now() + FIRST_RETRY_DELAY);
         }
     }
 
     /// What has been due for longest comes first, so no user's requests hold up the schedule.
-    fn start_claim_jobs(&mut self, state: &State, claims: &[BoundClaim], settings: &BackupSettings) {
+    fn start_claim_jobs(&mut self, state: &State, claims: &[BoundClaim], schedule: &BackupSchedule) {
         let mut wanted = Vec::new();
-        for bound in claims.iter().filter(|bound| bound.volume.annotation(MOVE_TO).is_none()) {
-            let time = bound.due_time(settings, self.now());
+        for bound in claims.iter().filter(|bound| allows_backup(bound)) {
+            let time = bound.due_time(schedule, self.now());
             let subject = subject_of(bound);
             // A backup that a user has asked for in vain is repeated like a scheduled one.
             let has_failed = self.rests.contains_key(&subject);
@@ -236,16 +266,30 @@ impl BackupLoop {
         }
     }
 
-    fn start_objects_job(&mut self, claims: &[BoundClaim], record: &UpkeepRecord, settings: &BackupSettings) {
-        let time = objects_due_time(claims, record, settings, self.now());
-        if self.is_wanted(&JobSubject::Objects, time, false)
+    fn start_objects_job(
+        &mut self,
+        claims: &[BoundClaim],
+        record: &UpkeepRecord,
+        settings: &BackupSettings,
+        schedule: &BackupSchedule,
+    ) {
+        let now = self.now();
+        let time = objects_due_time(claims, record, schedule, now);
+        // The user has asked for objects that name the new backups of all claims.
+        let is_requested = record.are_objects_requested()
+            && !claims.iter().any(|bound| bound.status.is_requested() && allows_backup(bound));
+        let time = time.map(|time| if is_requested { DueTime { due_at: now, ..time } } else { time });
+        // A request does not wait out the pause after a failure, but that after a success.
+        let has_failed = self.rests.get(&JobSubject::Objects).is_some_and(|rest| rest.failures > 0);
+        if self.is_wanted(&JobSubject::Objects, time, is_requested && has_failed)
             && let Some(latest) = time.and_then(|time| time.due_at.checked_add(MAX_OBJECTS_DELAY).ok())
-            && (self.jobs.is_empty() || self.has_passed(latest))
+            && (self.jobs.is_empty() || is_requested || self.alarm.pass_or_wake_at(to_instant(latest, now)))
         {
+            let served = if is_requested { record.objects_requests } else { record.served_objects_requests };
             self.start(
                 vec![JobSubject::Objects],
                 None,
-                self.context.clone().save_objects(settings.retention),
+                self.context.clone().save_objects(settings.retention, served),
             );
         }
     }
@@ -254,31 +298,15 @@ impl BackupLoop {
         if self.is_running(subject) {
             return false;
         }
+        let now = self.now();
         let rest_end = self.rests.get(subject).map(|rest| rest.until);
         is_requested
-            || time.is_some_and(|time| self.has_passed(time.due_at))
-                && rest_end.is_none_or(|end| self.has_come(end))
+            || time.is_some_and(|time| self.alarm.pass_or_wake_at(to_instant(time.due_at, now)))
+                && rest_end.is_none_or(|end| self.alarm.pass_or_wake_at(end))
     }
 
     fn is_running(&self, subject: &JobSubject) -> bool {
         self.jobs.iter().any(|job| job.subjects.contains(subject))
-    }
-
-    /// If not, the loop wakes at that time.
-    fn has_come(&mut self, time: Instant) -> bool {
-        let has_come = Instant::now() >= time;
-        if !has_come {
-            self.wake_at = self.wake_at.min(time);
-        }
-        has_come
-    }
-
-    /// Like [`Self::has_come`], by the wall clock.
-    fn has_passed(&mut self, time: Timestamp) -> bool {
-        match Duration::try_from(time.duration_since(self.now())) {
-            Ok(wait) => self.has_come(Instant::now() + wait.min(MAX_SLEEP)),
-            Err(_) => true,
-        }
     }
 
     fn now(&self) -> Timestamp {
@@ -339,6 +367,10 @@ impl JobContext {
     async fn edit_record(&self, change: impl Fn(&mut UpkeepRecord)) -> anyhow::Result<()> {
         Ok(UpkeepRecord::edit(&self.master.node, Some(self.writer.term.number), change).await?)
     }
+}
+
+fn allows_backup(bound: &BoundClaim) -> bool {
+    VolumeOperation::from_volume(&bound.volume).is_none_or(|operation| operation.allows_backup())
 }
 
 fn subject_of(bound: &BoundClaim) -> JobSubject {

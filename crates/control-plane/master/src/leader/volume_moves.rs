@@ -23,7 +23,7 @@ use xebec_volume_records::volume_move::{MOVE_TO, MOVE_TO_CLASS, MovePhase, MoveS
 use xebec_volume_rules::copy_placement::PlacementError;
 
 use crate::leader::LeaderTerm;
-use crate::leader::volume_tasks::{VolumeWriter, run_for_each};
+use crate::leader::volume_tasks::{RunningBackups, VolumeWriter, run_for_each};
 
 const COMPONENT: &str = "volume-moves";
 const PARALLEL_COPIES: usize = 8;
@@ -38,7 +38,7 @@ enum MoveError {
     Refused(String),
     #[error("{0}")]
     Interrupted(String),
-    /// A backup, an import or an export has the volume. No backup begins during a move, so the move waits.
+    /// A backup, an import or an export has the volume. None begins while a move copies, so the move waits.
     #[error("{0}")]
     Busy(String),
 }
@@ -88,10 +88,12 @@ impl MoveRequest {
 }
 
 /// Runs until the term ends.
-pub(crate) async fn run(term: LeaderTerm) {
+pub(crate) async fn run(term: LeaderTerm, backups: RunningBackups) {
     let writer = VolumeWriter { term: term.clone(), component: COMPONENT };
     let slots = Arc::new(Semaphore::new(PARALLEL_COPIES));
-    let start = |request| VolumeMove { writer: writer.clone(), request, slots: slots.clone() }.run();
+    let start = |request| {
+        VolumeMove { writer: writer.clone(), request, slots: slots.clone(), backups: backups.clone() }.run()
+    };
     run_for_each(&term, MOVE_TO, MoveRequest::from_volume, start).await;
 }
 
@@ -101,6 +103,7 @@ struct VolumeMove {
     request: MoveRequest,
     /// For the copies that are made while the pods run.
     slots: Arc<Semaphore>,
+    backups: RunningBackups,
 }
 
 impl VolumeMove {
@@ -138,6 +141,21 @@ impl VolumeMove {
             None => format!("The volume does not move to node {}: {error}", self.request.target),
         };
         self.writer.record(&volume, EventType::Warning, "VolumeMoveFailed", message).await;
+    }
+
+    /// Whether the pods can be stopped now. Until then the volume stays open, and `status` says what holds them.
+    async fn can_stop_pods(&self, pods: &[Object], volume: &Object, status: &mut MoveStatus) -> bool {
+        let obstacle = self.writer.find_eviction_obstacle(pods).await;
+        if let (Some(obstacle), None) = (&obstacle, &status.obstacle) {
+            self.writer.record(volume, EventType::Warning, "VolumeMoveWaits", obstacle.clone()).await;
+        }
+        // Until the stored status says otherwise, a backup may still begin.
+        let allows_backups = std::mem::replace(&mut status.obstacle, obstacle).is_some();
+        let can_stop = status.obstacle.is_none() && !allows_backups && !self.backups.contains(volume.name());
+        if !can_stop {
+            status.phase = if status.obstacle.is_some() { MovePhase::Stopping } else { MovePhase::Copied };
+        }
+        can_stop
     }
 
     /// The volume, if it still asks for this move.

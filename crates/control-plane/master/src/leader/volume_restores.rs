@@ -1,5 +1,7 @@
 //! Carries out the restores that PersistentVolumes ask for. See [`xebec_volume_records::volume_restore`].
 
+mod group;
+mod newest_copy;
 mod placement;
 
 use std::sync::Arc;
@@ -12,6 +14,7 @@ use xebec_apimachinery::backoff::Backoff;
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::excerpt::shorten;
 use xebec_apimachinery::object::Object;
+use xebec_backup_rules::choice::{ChoiceError, ChosenBackup};
 use xebec_controllers::EventType;
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::spec::claim_ref;
@@ -23,12 +26,12 @@ use xebec_rpc::v1::VolumeBackup;
 use xebec_volume_backup::{JobEvent, RunningJob, StorageAccess};
 use xebec_volume_records::local_disk::FolderContent;
 use xebec_volume_records::local_path::folder_node;
-use xebec_volume_records::replication::ReplicatedVolume;
 use xebec_volume_records::volume_backup::BackupStatus;
 use xebec_volume_records::volume_restore::{RESTORE, RestoreOrder, RestorePhase};
 
-use crate::backups::catalog::BackupScope;
-use crate::backups::survey::{BoundClaim, find_namespace_uid, find_node};
+use self::newest_copy::{FolderSurvey, SearchOutcome};
+use crate::backups::catalog::TargetBackups;
+use crate::backups::survey::{BoundClaim, describe_data, find_claim_data, find_node};
 use crate::backups::target::{BackupTarget, node_error};
 use crate::leader::LeaderTerm;
 use crate::leader::volume_tasks::{MAX_ERROR_BYTES, VolumeWriter, pods_using, run_for_each};
@@ -42,6 +45,7 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_sec
 /// An empty volume waits for a node for as long as it takes.
 const NODE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+const SKIPPED_STEP: &str = "the node has skipped a step of the restore";
 const CANCELED: &str = "the restore was canceled";
 
 pub(crate) fn new_order_id() -> String {
@@ -79,8 +83,10 @@ impl RestoreRequest {
 pub(crate) async fn run(term: LeaderTerm, master: Arc<MasterContext>) {
     let writer = VolumeWriter { term: term.clone(), component: COMPONENT };
     let slots = Arc::new(Semaphore::new(PARALLEL_COPIES));
+    let survey = Arc::new(FolderSurvey::default());
     let start = |request| {
-        VolumeRestore { writer: writer.clone(), master: master.clone(), request, slots: slots.clone() }.run()
+        let (writer, master, slots, survey) = (writer.clone(), master.clone(), slots.clone(), survey.clone());
+        VolumeRestore { writer, master, request, slots, survey }.run()
     };
     run_for_each(&term, RESTORE, RestoreRequest::from_volume, start).await;
 }
@@ -90,6 +96,7 @@ struct VolumeRestore {
     master: Arc<MasterContext>,
     request: RestoreRequest,
     slots: Arc<Semaphore>,
+    survey: Arc<FolderSurvey>,
 }
 
 impl VolumeRestore {
@@ -104,13 +111,19 @@ impl VolumeRestore {
             // The next attempt asks the node, and counts if the copy is not in place.
             let only_waits = never_gives_up && lacks_node || order.phase == RestorePhase::Replacing;
             attempts += u32::from(!only_waits);
+            let error = shorten(format!("{error:#}"), MAX_ERROR_BYTES);
+            let group = self.read_group(&order);
+            let gives_up = !never_gives_up
+                && (attempts >= MAX_ATTEMPTS || group.find_failure().is_some())
+                && self.fail_group(&group, &error).await.is_ok();
             let phase = match order.phase {
                 RestorePhase::Checking | RestorePhase::Replacing => order.phase,
-                _ if never_gives_up || attempts < MAX_ATTEMPTS => RestorePhase::Copying,
-                _ => RestorePhase::Failed,
+                _ if gives_up => RestorePhase::Failed,
+                _ => RestorePhase::Copying,
             };
-            let error = shorten(format!("{error:#}"), MAX_ERROR_BYTES);
-            if error != order.error || phase == RestorePhase::Failed {
+            // After the restore of a cluster, it is usual that a node takes a moment to connect.
+            let is_usual = phase == RestorePhase::Checking && lacks_node;
+            if error != order.error && !is_usual || phase == RestorePhase::Failed {
                 tracing::warn!(volume = volume.name(), error, ?phase, "failed to restore a volume");
                 self.record(
                     &volume,
@@ -123,6 +136,7 @@ impl VolumeRestore {
             // This opens the volume to its pods again. If it fails, the next attempt writes it too.
             let reported = self.edit_order(|order| {
                 order.phase = phase;
+                order.is_copied = false;
                 order.error.clone_from(&error);
             });
             if reported.await.is_ok() && phase == RestorePhase::Failed {
@@ -134,18 +148,19 @@ impl VolumeRestore {
 
     async fn attempt(&self) -> Result<()> {
         self.edit_order(|order| {
-            let cluster_id = &self.master.cluster_id;
-            if order.cluster_id.replace(cluster_id.clone()).is_some_and(|earlier| earlier != *cluster_id) {
-                order.phase = RestorePhase::Checking;
-            }
+            order.cluster_id = Some(self.master.cluster_id.clone());
+            order.is_copied = false;
         })
         .await?;
         let (volume, order) = self.read_order()?;
+        if order.is_in_place {
+            return self.end_with_group().await;
+        }
         if order.phase == RestorePhase::Replacing {
             return self.settle_replacement(&volume, &order).await;
         }
         if order.phase == RestorePhase::Checking {
-            if self.has_any_node_data(&volume, &order).await? {
+            if Box::pin(self.search_data(&volume, &order)).await? == SearchOutcome::Settled {
                 return self.commit().await;
             }
             self.edit_order(|order| {
@@ -160,11 +175,9 @@ impl VolumeRestore {
         self.writer.api().outbound().node_channel(node).await?;
         let slot = self.slots.acquire().await?;
         let target = BackupTarget::load(&self.master)?;
-        let backups = self.master.backup_catalog.list(&target).await?;
-        let namespace = claim_ref::NAMESPACE.get(&volume);
-        let namespace_uid = find_namespace_uid(&self.writer.api().state(), namespace);
-        let scope = BackupScope { namespace, namespace_uid: Some(&namespace_uid) };
-        let backup = scope.choose(&backups, claim_ref::NAME.get(&volume), &order.backup)?;
+        let backups = TargetBackups::list(&self.master, &target).await?;
+        let chosen = self.choose_backup(&backups, &volume, &order)?;
+        let backup = backups.describe(chosen.backup);
         check_fit(&backup, &volume)?;
 
         let task = RestoreTask {
@@ -175,14 +188,35 @@ impl VolumeRestore {
         let job = target.start_on_node(&self.master, node, Task::Restore(task), StorageAccess::Read).await?;
         self.follow(job, slot, node, backup.size_bytes).await?;
         tracing::info!(volume = volume.name(), backup.id, "restored a volume");
-        let message =
+        let mut message =
             format!("The claim has the data of backup {:.8}, which began at {:.19}Z", backup.id, backup.time);
-        if backup.inconsistency.is_empty() {
-            self.record(&volume, EventType::Normal, "Restored", message).await;
-        } else {
-            let message = format!("{message}, and is not that of one instant: {}", backup.inconsistency);
-            self.record(&volume, EventType::Warning, "Restored", message).await;
+        let mut kind = EventType::Normal;
+        if !backup.inconsistency.is_empty() {
+            message = format!("{message}, and is not that of one instant: {}", backup.inconsistency);
+            kind = EventType::Warning;
         }
+        if let Some(newer) = chosen.passed_over {
+            message =
+                format!("{message}. The newer backup {:.8} is damaged, or not that of one instant", newer.id);
+            kind = EventType::Warning;
+        }
+        self.record(&volume, kind, "Restored", message).await;
+        self.end_with_group().await
+    }
+
+    fn choose_backup<'a>(
+        &self,
+        backups: &'a TargetBackups,
+        volume: &Object,
+        order: &RestoreOrder,
+    ) -> Result<ChosenBackup<'a>, ChoiceError> {
+        let state = self.writer.api().state();
+        let own = describe_data(&state, volume);
+        backups.listing.choose(&order.backup, &own, |name| find_claim_data(&state, &own.name.namespace, name))
+    }
+
+    async fn end_with_group(&self) -> Result<()> {
+        self.wait_for_replacements().await?;
         self.commit().await
     }
 
@@ -192,7 +226,7 @@ impl VolumeRestore {
         if is_restored == Some(true) {
             let message = "The claim has the data of its backup".to_owned();
             self.record(volume, EventType::Normal, "Restored", message).await;
-            return self.commit().await;
+            return self.end_with_group().await;
         }
         self.edit_order(|order| {
             order.phase = RestorePhase::Copying;
@@ -201,18 +235,6 @@ impl VolumeRestore {
         .await?;
         let cause = if order.error.is_empty() { "the leader has changed" } else { order.error.as_str() };
         bail!("the copy was not put in place: {cause}")
-    }
-
-    /// One copy is enough for a replicated volume. A person then decides whether it is recent enough.
-    async fn has_any_node_data(&self, volume: &Object, order: &RestoreOrder) -> Result<bool> {
-        let first = self.ask_node(folder_node(volume).unwrap_or_default(), volume, order).await;
-        if let Some(stored) = ReplicatedVolume::from_volume(volume)
-            && !matches!(first, Ok(Some(true)))
-            && self.ask_node(&stored.peer().node, volume, order).await? == Some(true)
-        {
-            return Ok(true);
-        }
-        Ok(first? == Some(true))
     }
 
     /// Asks a node what an order is unsure of. A Node that exists may come back with newer data than any backup has.
@@ -280,6 +302,11 @@ impl VolumeRestore {
         }
         // A budget may hold the pods for days.
         drop(slot);
+        tokio::select! {
+            biased;
+            waited = self.wait_for_copies() => waited?,
+            event = job.next_event() => return event.and_then(|_| bail!(SKIPPED_STEP)),
+        }
         let closed = self
             .edit_order(|order| {
                 order.phase = RestorePhase::Stopping;
@@ -295,10 +322,7 @@ impl VolumeRestore {
             event = job.next_event() => event?,
             never = self.writer.keep_evicting(&pods, &subject, "RestoreWaits") => match never {},
         };
-        ensure!(
-            matches!(event, JobEvent::Step(JobStep::ReplaceVolume)),
-            "the node has skipped a step of the restore"
-        );
+        ensure!(matches!(event, JobEvent::Step(JobStep::ReplaceVolume)), SKIPPED_STEP);
         self.edit_order(|order| order.phase = RestorePhase::Replacing).await?;
         job.finish_step(StepOutcome::default()).await;
         job.finish().await.map(drop)

@@ -1,9 +1,10 @@
 //! What moves, backups and restores have in common: a task for each volume that asks for one, and their writes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::convert::Infallible;
 use std::time::Duration;
 
+use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 use xebec_apimachinery::error::{ApiError, Reason};
@@ -17,6 +18,7 @@ use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::storage::uses_volume;
 use xebec_state::{Key, State, json_scan};
+use xebec_volume_rules::sleeping_pods::list_sleeping_pods;
 
 use crate::leader::LeaderTerm;
 
@@ -24,8 +26,23 @@ use crate::leader::LeaderTerm;
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
 /// Of an error that is stored in an annotation or a record.
 pub(super) const MAX_ERROR_BYTES: usize = 1024;
-const EVICTION_RETRY_DELAY: Duration = Duration::from_secs(2);
+pub(super) const EVICTION_RETRY_DELAY: Duration = Duration::from_secs(2);
+const WORKLOADS_THAT_SLEEP: [&str; 2] = ["apps/deployments", "apps/statefulsets"];
 const MAX_EDIT_ATTEMPTS: usize = 5;
+
+/// The volumes that are being backed up. A move does not stop their pods meanwhile, since it would then have to wait.
+#[derive(Clone, Default)]
+pub(crate) struct RunningBackups(watch::Sender<HashSet<String>>);
+
+impl RunningBackups {
+    pub(super) fn replace(&self, volumes: HashSet<String>) {
+        self.0.send_replace(volumes);
+    }
+
+    pub(super) fn contains(&self, volume: &str) -> bool {
+        self.0.borrow().contains(volume)
+    }
+}
 
 /// Keeps one task running for each request that `read` finds in a volume with this annotation. A task is dropped when
 /// its request is gone, also if it has ended the request itself. Runs until the term ends.
@@ -67,6 +84,12 @@ pub(super) fn pods_beside(state: &State, node: &str, volume: &Object) -> Vec<Obj
     let on_node = state.pods_on(node, None);
     let in_namespace = on_node.filter(|(namespace, ..)| ***namespace == *claim_ref::NAMESPACE.get(volume));
     in_namespace.filter_map(|(.., entry)| decode_entry(entry)).collect()
+}
+
+/// See [`list_sleeping_pods`].
+pub(super) fn sleeping_pods_of(state: &State, namespace: &str, volumes: &[Object]) -> Vec<Object> {
+    let entries = WORKLOADS_THAT_SLEEP.into_iter().flat_map(|resource| state.list(resource, Some(namespace)));
+    list_sleeping_pods(&Vec::from_iter(entries.filter_map(|(.., entry)| decode_entry(entry))), volumes)
 }
 
 /// The pods of a node that have a volume's claim and have not finished.
@@ -145,6 +168,15 @@ impl VolumeWriter {
 
     /// Returns why a pod stays, such as a PodDisruptionBudget.
     pub(super) async fn evict(&self, pods: &[Object]) -> Option<String> {
+        self.ask_for_evictions(&self.context(), pods).await
+    }
+
+    /// What [`Self::evict`] would return.
+    pub(super) async fn find_eviction_obstacle(&self, pods: &[Object]) -> Option<String> {
+        self.ask_for_evictions(&RequestContext { dry_run: true, ..self.context() }, pods).await
+    }
+
+    async fn ask_for_evictions(&self, context: &RequestContext, pods: &[Object]) -> Option<String> {
         let mut refusal = None;
         for pod in pods.iter().filter(|pod| !pod.is_terminating()) {
             let eviction = Object::from_typed(&json!({
@@ -154,7 +186,7 @@ impl VolumeWriter {
             }));
             let evicted = async {
                 let target = Target::from_object(pod)?.subresource("eviction");
-                self.api().create(&self.context(), &target, eviction).await
+                self.api().create(context, &target, eviction).await
             };
             match evicted.await {
                 // The pod is gone, or its name is another pod's.

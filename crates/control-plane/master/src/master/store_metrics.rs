@@ -68,6 +68,11 @@ impl Collector for StoreMetrics {
             ),
             ("xebec_backup_claims", "Claims that are backed up on the schedule", backups.claims.into()),
             (
+                "xebec_backup_unprotected_claims",
+                "Those of them that have no good and recent backup",
+                backups.unprotected_claims.into(),
+            ),
+            (
                 "xebec_backup_problems",
                 "Scheduled backups that have failed or are overdue",
                 backups.problems.len() as u64,

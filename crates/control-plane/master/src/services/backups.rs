@@ -1,6 +1,7 @@
 //! `xebec.v1.Backups`: the settings of backups, and the requests of users, which it stores for the leader.
 
 mod claim_requests;
+mod restore_requests;
 mod setup;
 
 use std::sync::Arc;
@@ -8,10 +9,12 @@ use std::sync::Arc;
 use tonic::{Request, Response, Status};
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apiserver::grpc::authenticate;
+use xebec_backup_rules::target_writer::TargetRole;
 use xebec_rpc::v1::backups_server::Backups;
 use xebec_rpc::v1::{
-    BackupOverview, ClaimBackupState, ClaimName, DescribeBackupsRequest, DisableBackupsRequest,
+    BackupOverview, ChosenBackup, ClaimBackupState, ClaimName, DescribeBackupsRequest, DisableBackupsRequest,
     EnableBackupsRequest, ListBackupsRequest, ListBackupsResponse, PruneBackupsRequest, RestoreVolumeRequest,
+    StartAllBackupsRequest, TakeOverBackupsRequest,
 };
 use xebec_transport::error::to_status;
 
@@ -19,7 +22,6 @@ use self::claim_requests::UserRequest;
 use super::cluster::api_error;
 use crate::backups::settings::BackupSettings;
 use crate::backups::survey::overview;
-use crate::backups::target::NOT_ENABLED;
 use crate::backups::upkeep_record::UpkeepRecord;
 use crate::master::MasterContext;
 
@@ -46,7 +48,26 @@ impl Backups for BackupsService {
     ) -> Result<Response<BackupOverview>, Status> {
         let context = self.0.authorize_admin(&request, "enable backups")?;
         tracing::info!(user = context.user.name, target = request.get_ref().target, "enabling backups");
-        self.describe_after(Box::pin(setup::enable(&self.0, request.into_inner())).await).await
+        let notices =
+            Box::pin(setup::enable(&self.0, request.into_inner())).await.map_err(|it| to_status(&it))?;
+        Ok(self.describe_after(Ok(())).await?.map(|overview| BackupOverview { notices, ..overview }))
+    }
+
+    async fn take_over(
+        &self,
+        request: Request<TakeOverBackupsRequest>,
+    ) -> Result<Response<BackupOverview>, Status> {
+        let context = self.0.authorize_admin(&request, "take the target of backups over")?;
+        tracing::info!(user = context.user.name, "taking the target of backups over");
+        self.describe_after(Box::pin(setup::take_over(&self.0)).await).await
+    }
+
+    async fn start_all(
+        &self,
+        request: Request<StartAllBackupsRequest>,
+    ) -> Result<Response<BackupOverview>, Status> {
+        let context = self.0.authorize_admin(&request, "back up all claims")?;
+        self.describe_after(Box::pin(UserRequest { master: &self.0, context }.start_all()).await).await
     }
 
     async fn disable(
@@ -70,7 +91,11 @@ impl Backups for BackupsService {
         self.0.authorize_admin(&request, "prune backups")?;
         let ask = async {
             self.0.node.barrier().await.map_err(api_error)?;
-            check_enabled(&self.0)?;
+            check_takes_requests(&self.0)?;
+            let role = BackupSettings::load(&self.0.node.state()).map(|settings| settings.role);
+            if let Some(limit) = role.and_then(TargetRole::describe_limit) {
+                return Err(refusal(limit));
+            }
             UpkeepRecord::edit(&self.0.node, None, |record| record.prune_requests += 1).await
         };
         self.describe_after(ask.await).await
@@ -81,6 +106,10 @@ impl Backups for BackupsService {
         request: Request<ListBackupsRequest>,
     ) -> Result<Response<ListBackupsResponse>, Status> {
         respond(Box::pin(self.authenticate(&request)?.list(request.get_ref())).await)
+    }
+
+    async fn choose(&self, request: Request<RestoreVolumeRequest>) -> Result<Response<ChosenBackup>, Status> {
+        respond(Box::pin(self.authenticate(&request)?.choose(request.get_ref())).await)
     }
 
     async fn start(&self, request: Request<ClaimName>) -> Result<Response<ClaimBackupState>, Status> {
@@ -110,9 +139,9 @@ fn respond<T>(outcome: Result<T, ApiError>) -> Result<Response<T>, Status> {
     outcome.map(Response::new).map_err(|error| to_status(&error))
 }
 
-fn check_enabled(master: &MasterContext) -> Result<(), ApiError> {
-    let is_enabled = BackupSettings::load(&master.node.state()).is_some_and(|settings| settings.is_enabled);
-    if is_enabled { Ok(()) } else { Err(refusal(NOT_ENABLED)) }
+fn check_takes_requests(master: &MasterContext) -> Result<(), ApiError> {
+    let settings = BackupSettings::load(&master.node.state());
+    BackupSettings::find_refusal(settings.as_ref()).map_or(Ok(()), |cause| Err(refusal(cause)))
 }
 
 /// No other master would do better, so clients do not try one.

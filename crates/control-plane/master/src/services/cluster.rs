@@ -54,6 +54,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         let leadership = self.0.node.leadership().borrow().clone();
         let mut answers = self.0.node.ask_members().await;
         answers.sort_by(|(one, _), (other, _)| one.member.name.cmp(&other.member.name));
+        let backups = overview(&self.0.node.state(), self.0.now());
         Ok(Response::new(v1::ClusterStatusResponse {
             cluster_id: self.0.cluster_id.clone(),
             leader: leadership.leader.as_ref().map(|(_, leader)| leader.name.clone()).unwrap_or_default(),
@@ -61,11 +62,8 @@ impl v1::cluster_server::Cluster for ClusterService {
             answered_by: self.0.config.name.clone(),
             masters: members::statuses(&answers),
             growth_refusal: self.0.node.growth_refusal().unwrap_or_default(),
-            backup_problems: overview(&self.0.node.state(), self.0.now())
-                .problems
-                .len()
-                .try_into()
-                .unwrap_or(u32::MAX),
+            backup_problems: backups.problems.len().try_into().unwrap_or(u32::MAX),
+            unprotected_claims: backups.unprotected_claims,
             revision: self.0.node.state().revision(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             unfinished_upgrade: upgrade::describe(&self.0.node.state(), &answers, self.0.now()),

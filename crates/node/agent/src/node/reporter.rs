@@ -23,6 +23,7 @@ use xebec_service_routes::host_resolver::HOST_RESOLVER;
 use xebec_service_routes::ipv6_edge::PUBLISHES_IPV6;
 use xebec_service_routes::load_balancer::LINK_NETWORKS;
 use xebec_volume_records::local_disk::LOCAL_DISK_ROOM;
+use xebec_volume_records::local_path::KEPT_HOURS;
 use xebec_volume_records::replicated::{REPLICATION_SUPPORT, ReplicationSupport};
 
 use super::RUNTIME_HANDLER;
@@ -53,6 +54,7 @@ pub(crate) struct NodeReporter {
     pub(crate) kubelet_port: Option<u16>,
     pub(crate) network: NetworkConfig,
     pub(crate) local_path_root: PathBuf,
+    pub(crate) deleted_volume_hours: u16,
     pub(crate) configured_labels: BTreeMap<String, String>,
     pub(crate) first_taints: Vec<TaintSpec>,
     pub(crate) client: Client,
@@ -229,6 +231,7 @@ impl NodeReporter {
             ROUTING_ANNOTATION: self.network.routing.as_str(),
             PUBLISHES_IPV6: self.network.publish_ipv6.then_some("true"),
             LOCAL_PATH_ROOT: self.local_path_root.to_string_lossy(),
+            KEPT_HOURS: self.deleted_volume_hours.to_string(),
             REPLICATION_SUPPORT: (self.find_replication_support)().annotation(),
             LINK_NETWORKS: describe_link_networks(),
             HOST_RESOLVER: dns::parse(&xebec_runtime::host_resolv_conf()).loopback_resolver(),

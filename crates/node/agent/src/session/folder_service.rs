@@ -24,6 +24,7 @@ use xebec_node_rpc::v1::{
 };
 use xebec_rpc::v1::volume_folder::State;
 use xebec_rpc::v1::{self, ArchivePart, ImportVolumeResponse, PurgeVolumeRequest, PurgeVolumeResponse};
+use xebec_volume_records::local_disk::FolderContent;
 
 use super::unavailable;
 use crate::pod::volumes::VolumeError;
@@ -49,7 +50,15 @@ impl FolderService {
         let kept_until = folder.deleted_at().and_then(|time| time.checked_add(self.folders.retention).ok());
         let state = if kept_until.is_some() { State::Kept } else { State::Orphaned };
         let owner = folder.owner.unwrap_or_default();
+        let lineage = owner.lineage.map(|lineage| v1::FolderLineage {
+            origin_uid: lineage.origin_uid,
+            earlier_volumes: lineage.earlier_volumes,
+            moves: owner.moves,
+            is_arriving: owner.is_arriving,
+            is_replicated: owner.content == FolderContent::ReplicatedImage,
+        });
         v1::VolumeFolder {
+            lineage,
             volume: folder.volume,
             path: path.display().to_string(),
             state: state.into(),

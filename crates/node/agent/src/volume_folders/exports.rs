@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-use xebec_apimachinery::object::Object;
 use xebec_file_tree::{OnChange, TreeCopy, write_archive};
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
 use xebec_runtime::{Runtime, disk_usage};
+use xebec_volume_records::pause_limit::{BACKUP_PAUSE_SECONDS, pause_limit};
 
 use super::writer_pause::{WriterPause, find_running_writers};
 use super::{VolumeFolders, blocking};
@@ -20,10 +20,6 @@ use crate::pod::volumes::VolumeError;
 use crate::pod::volumes::holds::{HoldAccess, VolumeHold};
 
 const PART_BYTES: usize = 256 << 10;
-/// The annotation of a claim that limits the pause of its backups limits that of an export too.
-const PAUSE_SECONDS: &str = "xebec.io/backup-pause-seconds";
-const DEFAULT_PAUSE_SECONDS: u64 = 10;
-const MAX_PAUSE_SECONDS: u64 = 300;
 /// After a pass of this length, that in the pause is short too.
 const SHORT_PASS: Duration = Duration::from_millis(500);
 /// Before the pause. The pods may write faster than the passes copy.
@@ -48,8 +44,8 @@ impl VolumeFolders {
             return Ok(write(hold.files.clone(), OnChange::Fail).await?);
         }
         let namespace = claim_ref::NAMESPACE.get(&hold.volume);
-        let limit =
-            pause_limit(&self.client.get(CLAIMS, namespace, claim_ref::NAME.get(&hold.volume)).await?)?;
+        let claim = self.client.get(CLAIMS, namespace, claim_ref::NAME.get(&hold.volume)).await?;
+        let limit = pause_limit(&claim).map_err(io::Error::other)?;
         if limit.is_zero() {
             return Ok(write(hold.files.clone(), OnChange::Continue).await?);
         }
@@ -58,7 +54,7 @@ impl VolumeFolders {
             let copy = copy.map_err(|error| {
                 io::Error::other(format!(
                     "cannot copy the files of its running pods at one instant: {error:#}; stop the pods, or export the \
-                     files as they change by annotating the claim with {PAUSE_SECONDS}=0"
+                     files as they change by annotating the claim with {BACKUP_PAUSE_SECONDS}=0"
                 ))
             })?;
             Ok(write(copy, OnChange::Continue).await?)
@@ -120,13 +116,4 @@ fn copy_while_pods_run(
         }
     }
     Ok(copy)
-}
-
-fn pause_limit(claim: &Object) -> io::Result<Duration> {
-    match claim.annotation(PAUSE_SECONDS).map_or(Ok(DEFAULT_PAUSE_SECONDS), |text| text.trim().parse()) {
-        Ok(seconds @ ..=MAX_PAUSE_SECONDS) => Ok(Duration::from_secs(seconds)),
-        _ => Err(io::Error::other(format!(
-            "the claim's annotation {PAUSE_SECONDS} is invalid: give a number from 0 to {MAX_PAUSE_SECONDS}"
-        ))),
-    }
 }

@@ -15,11 +15,12 @@ use jiff::{SignedDuration, Timestamp};
 use xebec_apimachinery::object::Object;
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{awaits_deletion, capacity_bytes};
+use xebec_volume_records::lineage::Lineage;
 use xebec_volume_records::local_disk::{FolderContent, awaits_format};
 use xebec_volume_records::local_path::{EARLIER_CLAIM, KEEP_AFTER_DELETION};
 use xebec_volume_records::replication::ReplicatedVolume;
 use xebec_volume_records::volume_move::{MovePhase, closed_for, count_moves, move_phase};
-use xebec_volume_records::volume_restore::RestoreOrder;
+use xebec_volume_records::volume_restore::{RestoreOrder, RestorePhase};
 
 use super::store::{FolderOwner, VolumeFolder};
 
@@ -42,11 +43,14 @@ pub(super) struct LocalVolume {
     pub(super) is_secondary: bool,
     /// The name of the folder that a restore sets aside. Until the restore has ended, that shows how far it has got.
     pub(super) replaced_name: Option<String>,
+    /// A restored cluster looks for the newest copy, and goes by the records of the folders as they are.
+    is_searched_for: bool,
 }
 
 impl LocalVolume {
     pub(super) fn new(volume: &Object) -> Self {
         let claim_uid = spec::claim_ref::UID.get(volume);
+        let order = RestoreOrder::find_active(volume);
         Self {
             name: volume.name().to_owned(),
             uid: volume.uid().to_owned(),
@@ -55,6 +59,7 @@ impl LocalVolume {
                 claim: spec::claim_ref::NAME.get(volume).to_owned(),
                 claim_uid: claim_uid.to_owned(),
                 content: FolderContent::from_volume(volume).unwrap_or_default(),
+                lineage: Some(Lineage::from_volume(volume)),
                 moves: count_moves(volume),
                 moved_to: closed_for(volume).map(str::to_owned),
                 is_arriving: false,
@@ -69,8 +74,8 @@ impl LocalVolume {
             is_terminating: volume.is_terminating(),
             is_never_kept: volume.annotation(KEEP_AFTER_DELETION) == Some("false"),
             is_secondary: false,
-            replaced_name: RestoreOrder::find_active(volume)
-                .map(|order| format!("{}.replaced-{}", volume.name(), order.id)),
+            is_searched_for: order.as_ref().is_some_and(|order| order.phase == RestorePhase::Checking),
+            replaced_name: order.map(|order| format!("{}.replaced-{}", volume.name(), order.id)),
         }
     }
 
@@ -95,6 +100,11 @@ impl LocalVolume {
     /// Its folder as it should be.
     pub(super) fn folder(&self) -> VolumeFolder {
         VolumeFolder { volume: self.name.clone(), is_kept: false, owner: Some(self.owner.clone()) }
+    }
+
+    /// Whether a restored cluster has chosen this very folder, also if a move has left it behind.
+    fn has_adopted(&self, folder: &FolderOwner) -> bool {
+        folder.lineage.is_some() && folder.lineage == self.owner.lineage && folder.moves == self.owner.moves
     }
 
     fn succeeds(&self, earlier: &FolderOwner) -> bool {
@@ -154,7 +164,8 @@ impl FolderInventory {
 
     /// At most one step for each volume and folder. The next plan has those that follow.
     pub(super) fn plan(&self, retention: SignedDuration, now: Timestamp) -> Vec<FolderStep> {
-        let of_volumes = self.volumes.iter().filter_map(|volume| match self.find_folder(volume) {
+        let settled = self.volumes.iter().filter(|volume| !volume.is_searched_for || volume.is_to_be_deleted);
+        let of_volumes = settled.filter_map(|volume| match self.find_folder(volume) {
             Some(folder) => self.plan_with_folder(volume, folder, retention, now),
             None => self.plan_without_folder(volume),
         });
@@ -260,7 +271,7 @@ impl FolderInventory {
             let Some(owner) = &folder.owner else { return false };
             if folder.volume == volume.name {
                 // A copy that a move has left behind lacks all that was written since.
-                return !volume.is_to_be_deleted && owner.moves >= volume.owner.moves;
+                return !volume.is_to_be_deleted && !is_older(owner, &volume.owner);
             }
             let is_given_up = || {
                 if folder.is_kept {
@@ -272,9 +283,20 @@ impl FolderInventory {
                         && self.volumes.iter().all(|it| it.name != folder.volume)
                 }
             };
-            let is_outdated = owner.moved_to.is_some() || owner.is_arriving || owner.is_replaced;
+            let is_left_behind = owner.moved_to.is_some() && !volume.has_adopted(owner);
+            let is_outdated = is_left_behind || owner.is_arriving || owner.is_replaced;
             volume.succeeds(owner) && !is_outdated && is_given_up()
         })
+    }
+}
+
+/// For two records of one volume. One without a lineage is told by its moves alone.
+fn is_older(owner: &FolderOwner, other: &FolderOwner) -> bool {
+    match (&owner.lineage, &other.lineage) {
+        (Some(own), Some(others)) => {
+            (own.earlier_volumes, owner.moves) < (others.earlier_volumes, other.moves)
+        }
+        _ => owner.moves < other.moves,
     }
 }
 

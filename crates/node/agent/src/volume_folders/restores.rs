@@ -91,7 +91,8 @@ impl VolumeFolders {
     /// Waits until no pod has the volume, which must be closed.
     pub(crate) async fn wait_for_closed(&self, name: &str, order_id: &str) -> Result<(), VolumeError> {
         let mut closed = self.read_closed_order(name, order_id).await?;
-        if !is_replicated(&closed.volume) {
+        // After a loss of power, a pod that waits for the restore still has the record of its earlier mount.
+        if !is_replicated(&closed.volume) && closed.inventory.find_in_place(name).is_some() {
             return self.pod_volumes.wait_until_unused(&closed.volume).await;
         }
         while self.is_still_used(&closed) {

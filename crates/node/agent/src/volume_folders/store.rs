@@ -19,6 +19,7 @@ use std::{fs, io};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use xebec_files::{create_folder, if_found, rename_durably, sync_folder, write_durably};
+use xebec_volume_records::lineage::Lineage;
 use xebec_volume_records::local_disk::FolderContent;
 
 use crate::data_dir::INCOMING;
@@ -36,6 +37,9 @@ pub(crate) struct FolderOwner {
     pub(crate) claim_uid: String,
     #[serde(default)]
     pub(crate) content: FolderContent,
+    /// Missing in a record of release 0.4.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) lineage: Option<Lineage>,
     /// How often its volume had moved when it was the valid copy.
     #[serde(default)]
     pub(crate) moves: u64,

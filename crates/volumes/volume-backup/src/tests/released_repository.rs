@@ -18,7 +18,7 @@ use xebec_rpc::v1::VolumeBackup;
 use xebec_tests::child_process::expect_success;
 use xebec_tests::skips::root_or_skip;
 
-use super::{TestRepository, new_folder};
+use super::{TestRepository, leading, new_folder};
 use crate::StorageAccess;
 
 const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/repository-0.4.0");
@@ -52,6 +52,7 @@ fn released_backups() -> [VolumeBackup; 5] {
         storage_class: "replicated".to_owned(),
         capacity_bytes: 16 << 20,
         is_block: false,
+        ..VolumeBackup::default()
     };
     let inconsistent = VolumeBackup {
         id: "dea22b38d0d404081f4d9186b57b84a83e4e82866bdd2e49b6fd27fe0009004d".to_owned(),
@@ -150,6 +151,17 @@ async fn each_backup_is_listed_with_its_tags() {
     let described =
         repository.run(Task::Describe(DescribeTask { ids }), StorageAccess::Read).await.expect("read");
     assert_eq!(described.backups, released_backups());
+}
+
+#[tokio::test]
+async fn it_is_checked_and_pruned() {
+    let repository = copy_sample();
+    repository.assert_damaged(0, &[], "as released").await;
+    let [.., folder] = released_backups();
+    let pack_count = repository.packs().len();
+    repository.prune(&[&folder], leading(true)).await.expect("pruned");
+    assert!(repository.packs().len() < pack_count);
+    repository.assert_damaged(1, &[], "pruned").await;
 }
 
 #[tokio::test]

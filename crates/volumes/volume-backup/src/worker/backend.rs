@@ -1,9 +1,9 @@
-//! The storage as rustic sees it: calls to the master.
+//! The storage as a worker and rustic see it: calls to the master.
 //!
 //! rustic saves a snapshot after each pass, also if it could not read some files. So a snapshot stays here as a
 //! *draft*, on which the next pass builds, unless it is published.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context as _, Result, ensure};
@@ -58,47 +58,64 @@ impl MasterBackend {
         Ok(id)
     }
 
-    fn call(&self, file_type: FileType, id: &Id, action: Action) -> Result<StorageAnswer> {
-        let kind = match file_type {
-            FileType::Config => RepositoryFileKind::Config,
-            FileType::Key => RepositoryFileKind::Key,
-            FileType::Snapshot => RepositoryFileKind::Snapshot,
-            FileType::Index => RepositoryFileKind::Index,
-            FileType::Pack => RepositoryFileKind::Pack,
-        };
-        self.parent.call(StorageCall {
-            number: 0,
-            kind: kind.into(),
-            id: id.to_hex().to_string(),
-            action: Some(action),
-        })
+    /// The size of each file.
+    pub(super) fn list_files(&self, file_type: FileType) -> Result<BTreeMap<Id, u32>> {
+        let sizes = self.call(file_type, &Id::default(), Action::List(true))?.sizes;
+        sizes.into_iter().map(|(id, size)| Ok((id.parse()?, size))).collect()
     }
 
-    fn read(&self, file_type: FileType, id: &Id, offset: u32, length: u32) -> Result<Bytes> {
-        let answer = self.call(file_type, id, Action::Read(StorageRange { offset, length }))?;
-        answer
-            .content
-            .with_context(|| format!("the repository lacks {}/{}", file_type.dirname(), id.to_hex().as_str()))
+    /// `None` if the file is missing. It ends where the file does.
+    pub(super) fn read(
+        &self,
+        file_type: FileType,
+        id: &Id,
+        offset: u32,
+        length: u32,
+    ) -> Result<Option<Bytes>> {
+        Ok(self.call(file_type, id, Action::Read(StorageRange { offset, length }))?.content)
+    }
+
+    /// `None` if the pack is missing, or ends too early.
+    pub(super) fn read_in_pack(&self, pack: &Id, offset: u32, length: u32) -> Result<Option<Bytes>> {
+        if length < WINDOW_BYTES / 4 {
+            return self.read_from_window(pack, offset, length);
+        }
+        Ok(self
+            .read(FileType::Pack, pack, offset, length)?
+            .filter(|content| content.len() == length as usize))
+    }
+
+    /// Any other call that fails ends the job, because rustic passes over some errors.
+    pub(super) fn try_write(&self, file_type: FileType, id: &Id, content: Bytes) -> Result<()> {
+        let call = StorageCall { may_fail: true, ..new_call(file_type, id, Action::Write(content)) };
+        let failure = self.parent.call(call)?.failure;
+        ensure!(failure.is_empty(), failure);
+        Ok(())
+    }
+
+    pub(super) fn remove_file(&self, file_type: FileType, id: &Id) -> Result<()> {
+        self.call(file_type, id, Action::Remove(true)).map(drop)
+    }
+
+    fn call(&self, file_type: FileType, id: &Id, action: Action) -> Result<StorageAnswer> {
+        self.parent.call(new_call(file_type, id, action))
     }
 
     /// One thread at a time, because the next one mostly needs the same window.
-    fn read_from_window(&self, pack: &Id, offset: u32, length: u32) -> Result<Bytes> {
+    fn read_from_window(&self, pack: &Id, offset: u32, length: u32) -> Result<Option<Bytes>> {
         let mut windows = lock(&self.windows);
         let find = |(index, window): (usize, &PackWindow)| Some((index, window.find(pack, offset, length)?));
         let found = windows.iter().enumerate().find_map(find);
         if let Some((index, part)) = found {
             windows.make_contiguous()[..=index].rotate_right(1);
-            return Ok(part);
+            return Ok(Some(part));
         }
         windows.truncate(KEPT_WINDOWS - 1);
         let start = offset - offset % WINDOW_BYTES;
         let window_bytes = WINDOW_BYTES.max(offset - start + length);
-        let window = PackWindow {
-            pack: *pack,
-            offset: start,
-            content: self.read(FileType::Pack, pack, start, window_bytes)?,
-        };
-        let part = window.find(pack, offset, length).with_context(|| cut_off(pack))?;
+        let Some(content) = self.read(FileType::Pack, pack, start, window_bytes)? else { return Ok(None) };
+        let window = PackWindow { pack: *pack, offset: start, content };
+        let part = window.find(pack, offset, length);
         windows.push_front(window);
         Ok(part)
     }
@@ -110,13 +127,12 @@ impl ReadBackend for MasterBackend {
     }
 
     fn list_with_size(&self, file_type: FileType) -> RusticResult<Vec<(Id, u32)>> {
-        let sizes = self.call(file_type, &Id::default(), Action::List(true)).map_err(to_rustic)?.sizes;
-        sizes.into_iter().map(|(id, size)| Ok((id.parse()?, size))).collect()
+        self.list_files(file_type).map(Vec::from_iter).map_err(to_rustic)
     }
 
     fn read_full(&self, file_type: FileType, id: &Id) -> RusticResult<Bytes> {
         let draft = lock(&self.drafts).by_id.get(id).cloned();
-        draft.map_or_else(|| self.read(file_type, id, 0, u32::MAX), Ok).map_err(to_rustic)
+        draft.map_or_else(|| expect_found(file_type, id, self.read(file_type, id, 0, u32::MAX)), Ok)
     }
 
     fn read_partial(
@@ -127,15 +143,8 @@ impl ReadBackend for MasterBackend {
         offset: u32,
         length: u32,
     ) -> RusticResult<Bytes> {
-        if file_type == FileType::Pack && length < WINDOW_BYTES / 4 {
-            return self.read_from_window(id, offset, length).map_err(to_rustic);
-        }
-        let read_whole = || {
-            let content = self.read(file_type, id, offset, length)?;
-            ensure!(content.len() == length as usize, cut_off(id));
-            Ok(content)
-        };
-        read_whole().map_err(to_rustic)
+        // rustic reads only packs in parts.
+        expect_found(file_type, id, self.read_in_pack(id, offset, length))
     }
 
     fn warmup_path(&self, _: FileType, id: &Id) -> String {
@@ -146,6 +155,10 @@ impl ReadBackend for MasterBackend {
 impl WriteBackend for MasterBackend {
     fn write_bytes(&self, file_type: FileType, id: &Id, _: bool, content: BytesList) -> RusticResult<()> {
         let content = Bytes::from(content.into_vec().concat());
+        // A repository also opens at a target that takes no further key.
+        if file_type == FileType::Key {
+            return self.try_write(file_type, id, content).map_err(to_rustic);
+        }
         if file_type != FileType::Snapshot {
             return self.call(file_type, id, Action::Write(content)).map(drop).map_err(to_rustic);
         }
@@ -156,7 +169,7 @@ impl WriteBackend for MasterBackend {
     }
 
     fn remove(&self, file_type: FileType, id: &Id, _: bool) -> RusticResult<()> {
-        self.call(file_type, id, Action::Remove(true)).map(drop).map_err(to_rustic)
+        self.remove_file(file_type, id).map_err(to_rustic)
     }
 }
 
@@ -164,10 +177,31 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn cut_off(id: &Id) -> String {
-    format!("the repository's file {} is cut off", id.to_hex().as_str())
+fn new_call(file_type: FileType, id: &Id, action: Action) -> StorageCall {
+    let kind = match file_type {
+        FileType::Config => RepositoryFileKind::Config,
+        FileType::Key => RepositoryFileKind::Key,
+        FileType::Snapshot => RepositoryFileKind::Snapshot,
+        FileType::Index => RepositoryFileKind::Index,
+        FileType::Pack => RepositoryFileKind::Pack,
+    };
+    StorageCall {
+        kind: kind.into(),
+        id: id.to_hex().to_string(),
+        action: Some(action),
+        ..StorageCall::default()
+    }
 }
 
-fn to_rustic(error: anyhow::Error) -> Box<RusticError> {
+pub(super) fn file_name(file_type: FileType, id: &Id) -> String {
+    format!("{}/{}", file_type.dirname(), id.to_hex().as_str())
+}
+
+fn expect_found(file_type: FileType, id: &Id, read: Result<Option<Bytes>>) -> RusticResult<Bytes> {
+    let lost = || format!("the repository's file {} is missing or cut off", file_name(file_type, id));
+    read.and_then(|content| content.with_context(lost)).map_err(to_rustic)
+}
+
+pub(super) fn to_rustic(error: anyhow::Error) -> Box<RusticError> {
     RusticError::new(ErrorKind::Backend, format!("{error:#}"))
 }

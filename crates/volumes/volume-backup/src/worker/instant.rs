@@ -11,13 +11,14 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 use rustic_core::repofile::Node;
 use rustic_core::{IndexedIdsStatus, Repository};
-use xebec_file_tree::{FileCopy, FileVersion, PassStart, TreeEntry, at, check_depth};
+use xebec_file_tree::{FileCopy, FileVersion, PassStart, TreeEntry, at};
 
 use super::ScratchFolder;
 use super::nodes::{self, ChangeMark};
 use super::repository::PlainError as _;
 use super::tree_pass::{SavedVersions, SizeCheck};
 use super::upload::{ContentSource, EntrySink};
+use super::volume_walk::{VolumeWalk, WalkStep};
 
 /// Each is held in memory.
 const MAX_CHANGED_ENTRIES: usize = 250_000;
@@ -88,7 +89,21 @@ impl<'a> VolumeInstant<'a> {
     pub(super) fn scan(&mut self) -> Result<bool> {
         let mut scan = RunningScan { earlier: std::mem::take(&mut self.changed), ..RunningScan::default() };
         let root = self.root.find_child(OsStr::new("."))?.context("the volume's folder is gone")?;
-        self.visit(root, &self.root_name.clone(), Path::new(""), &mut scan)?;
+        let mut walk = VolumeWalk::new(root);
+        while let Some((path, step)) = walk.advance()? {
+            match step {
+                WalkStep::Enter(_) => {}
+                WalkStep::Leaf(entry) => {
+                    scan.sizes.add(&entry, path)?;
+                    self.visit(&entry, Vec::new(), path, &mut scan)?;
+                }
+                WalkStep::Leave(mut folder, names) => {
+                    // An entry may have changed, and then gone before its turn.
+                    folder.refresh()?;
+                    self.visit(&folder, names, path, &mut scan)?;
+                }
+            }
+        }
         Ok(scan.has_news)
     }
 
@@ -96,28 +111,14 @@ impl<'a> VolumeInstant<'a> {
         !self.changed.is_empty()
     }
 
+    /// `names` are those in a folder.
     fn visit(
         &mut self,
-        mut entry: TreeEntry,
-        name: &OsStr,
+        entry: &TreeEntry,
+        names: Vec<OsString>,
         path: &Path,
         scan: &mut RunningScan,
     ) -> Result<()> {
-        let mut names = Vec::new();
-        if entry.metadata.is_dir() {
-            check_depth(path.iter().count())?;
-            for name in entry.list().map_err(at(path))? {
-                let path = path.join(&name);
-                if let Some(child) = entry.find_child(&name).map_err(at(&path))? {
-                    self.visit(child, &name, &path, scan)?;
-                    names.push(name);
-                }
-            }
-            // An entry may have changed, and then gone before its turn.
-            entry.refresh()?;
-        } else {
-            scan.sizes.add(&entry, path)?;
-        }
         let version = self.start.version(&entry.metadata);
         if version.is_some_and(|version| self.saved.contains(path, version)) {
             return Ok(());
@@ -127,11 +128,12 @@ impl<'a> VolumeInstant<'a> {
             Some(known) => known,
             None => {
                 scan.has_news = true;
-                let node = nodes::from_entry(&entry, name, ChangeMark::Recent).map_err(at(path))?;
+                let name = path.file_name().unwrap_or(&self.root_name);
+                let node = nodes::from_entry(entry, name, ChangeMark::Recent).map_err(at(path))?;
                 let copy = entry
                     .metadata
                     .is_file()
-                    .then(|| self.update_copy(&entry))
+                    .then(|| self.update_copy(entry))
                     .transpose()
                     .map_err(at(path))?;
                 ChangedEntry { version, node, names, copy }
@@ -153,28 +155,35 @@ impl<'a> VolumeInstant<'a> {
         Ok(copy.path().to_owned())
     }
 
-    /// Adds the entries of the instant. `saved` is the node that the snapshot has at `path`, if it has one.
+    /// Adds the entries of the instant. `saved_root` is the root folder of the snapshot.
     pub(super) fn add_entries(
         &self,
         repository: &Repository<IndexedIdsStatus>,
-        path: &Path,
-        saved: Option<Node>,
+        saved_root: Node,
         sink: &mut EntrySink,
     ) -> Result<()> {
-        let subtree = saved.as_ref().and_then(|node| node.subtree);
-        let saved_children =
-            subtree.map(|id| repository.get_tree(&id)).transpose().plain()?.unwrap_or_default().nodes;
-        let Some(change) = self.changed.get(path) else {
-            sink.add(path, saved.with_context(|| format!("{path:?} is missing in the first pass"))?, None)?;
-            let add = |child: Node| self.add_entries(repository, &path.join(child.name()), Some(child), sink);
-            return saved_children.into_iter().try_for_each(add);
-        };
-        sink.add(path, change.node.clone(), change.copy.clone().map(ContentSource::Copy))?;
-        let mut saved_children = saved_children.into_iter().peekable();
-        for name in &change.names {
-            while saved_children.next_if(|gone| *gone.name() < **name).is_some() {}
-            let saved = saved_children.next_if(|child| *child.name() == **name);
-            self.add_entries(repository, &path.join(name), saved, sink)?;
+        // Each path has the node that the snapshot has there. The next one is the last.
+        let mut waiting = vec![(PathBuf::new(), Some(saved_root))];
+        while let Some((path, saved)) = waiting.pop() {
+            let subtree = saved.as_ref().and_then(|node| node.subtree);
+            let saved_children =
+                subtree.map(|id| repository.get_tree(&id)).transpose().plain()?.unwrap_or_default().nodes;
+            let saved_children = saved_children.into_iter().rev();
+            let Some(change) = self.changed.get(&path) else {
+                sink.add(
+                    &path,
+                    saved.with_context(|| format!("{path:?} is missing in the first pass"))?,
+                    None,
+                )?;
+                waiting.extend(saved_children.map(|child| (path.join(child.name()), Some(child))));
+                continue;
+            };
+            sink.add(&path, change.node.clone(), change.copy.clone().map(ContentSource::Copy))?;
+            let mut saved_children = saved_children.peekable();
+            for name in change.names.iter().rev() {
+                while saved_children.next_if(|gone| *gone.name() > **name).is_some() {}
+                waiting.push((path.join(name), saved_children.next_if(|child| *child.name() == **name)));
+            }
         }
         Ok(())
     }

@@ -32,6 +32,13 @@ pub(super) fn write(backup: &VolumeBackup) -> Result<SnapshotFile> {
     snapshot.tags.add(format!("consistent={}", backup.inconsistency.is_empty()));
     snapshot.tags.add(format!("pause-ms={}", backup.pause_millis));
     snapshot.tags.add(format!("namespace-uid={}", backup.namespace_uid));
+    snapshot.tags.add(format!("cluster={}", backup.cluster_id));
+    snapshot.tags.add(format!("claim-uid={}", backup.claim_uid));
+    snapshot.tags.add(format!("origin-uid={}", backup.origin_uid));
+    snapshot.tags.add(format!("sequence={}", backup.sequence));
+    snapshot.tags.add(format!("earlier-volumes={}", backup.earlier_volumes));
+    snapshot.tags.add(format!("moves={}", backup.moves));
+    snapshot.tags.add(format!("accepts-inconsistency={}", backup.accepts_inconsistency));
     Ok(snapshot)
 }
 
@@ -57,5 +64,14 @@ pub(super) fn read(snapshot: &SnapshotFile) -> Option<VolumeBackup> {
         capacity_bytes: tag("capacity")?.parse().ok()?,
         is_block: tag("block")?.parse().ok()?,
         namespace_uid: tag("namespace-uid")?.to_owned(),
+        // The snapshots of release 0.4.0 lack the remaining tags.
+        cluster_id: tag("cluster").unwrap_or_default().to_owned(),
+        claim_uid: tag("claim-uid").unwrap_or_default().to_owned(),
+        origin_uid: tag("origin-uid").unwrap_or_default().to_owned(),
+        sequence: tag("sequence").map_or(Ok(0), str::parse).ok()?,
+        earlier_volumes: tag("earlier-volumes").map_or(Ok(0), str::parse).ok()?,
+        moves: tag("moves").map_or(Ok(0), str::parse).ok()?,
+        accepts_inconsistency: tag("accepts-inconsistency") == Some("true"),
+        ..VolumeBackup::default()
     })
 }

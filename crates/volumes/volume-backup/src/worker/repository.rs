@@ -1,28 +1,27 @@
-//! Opens the repository, and does the jobs that need no volume.
+//! Opens the repository with its stored key, and reads, saves and removes its snapshots.
 
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use rustic_core::jiff::Span;
-use rustic_core::repofile::{Chunker, SnapshotFile, SnapshotId};
+use anyhow::{Context as _, Result, anyhow, ensure};
+use rustic_core::repofile::{SnapshotFile, SnapshotId};
 use rustic_core::{
-    CheckOptions, ConfigOptions, Credentials, KeyOptions, OpenStatus, PruneOptions, ReadSubsetOption,
-    Repository, RepositoryBackends, RepositoryOptions, RusticResult,
+    Credentials, Id, IndexedIdsStatus, OpenStatus, Repository, RepositoryBackends, RepositoryOptions,
+    RusticResult, WriteBackend,
 };
-use xebec_node_rpc::v1::{PruneTask, RepositoryKey};
+use xebec_node_rpc::v1::RepositoryKey;
 use xebec_rpc::v1::VolumeBackup;
 
 use super::backend::MasterBackend;
+use super::format::RepositoryCipher;
+use super::index_view::IndexView;
+use super::pack_index::PackIndex;
 use super::parent_link::ParentLink;
 use super::record;
-
-/// A worker holds a few packs at a time, and so does the master for it.
-const PACK_SIZE: &str = "4MiB";
-/// rustic has zstd clear its tables for each file. At the usual level, that takes longer than to compress a small one.
-const ZSTD_LEVEL: i32 = 1;
+use super::store::RepositoryStore;
+use super::tree_survey::TreeSurvey;
 
 pub(super) struct RepositoryAccess {
-    backend: Arc<MasterBackend>,
+    pub(super) backend: Arc<MasterBackend>,
     key: RepositoryKey,
 }
 
@@ -36,33 +35,20 @@ impl RepositoryAccess {
         xxhash_rust::xxh3::xxh3_64(self.key.master_key.as_bytes())
     }
 
-    pub(super) fn open(&self) -> Result<Repository<OpenStatus>> {
-        const OTHER: &str = "the target has another repository than before: enable backups again";
-        let credentials = Credentials::Masterkey(serde_json::from_str(&self.key.master_key)?);
-        let repository = self.locate()?.open(&credentials).plain().context(OTHER)?;
-        ensure!(*repository.config().id.to_hex() == self.key.repository_id, OTHER);
-        Ok(repository)
+    pub(super) fn open_store(&self) -> Result<RepositoryStore> {
+        self.store_of(&self.open()?)
     }
 
-    pub(super) fn open_or_create(&self, passphrase: &str) -> Result<RepositoryKey> {
-        let credentials = Credentials::password(passphrase);
-        let place = self.locate()?;
-        let repository = if place.config_id().plain()?.is_some() {
-            match place.open(&credentials) {
-                Err(error) if error.is_incorrect_password() => {
-                    bail!(
-                        "the target has a repository with another passphrase: give that one, or another target"
-                    )
-                }
-                opened => opened.plain()?,
-            }
-        } else {
-            place.init(&credentials, &KeyOptions::default(), &new_config()?).plain()?
-        };
-        Ok(RepositoryKey {
-            repository_id: repository.config().id.to_hex().to_string(),
-            master_key: serde_json::to_string(&repository.key())?,
+    pub(super) fn store_of(&self, repository: &Repository<OpenStatus>) -> Result<RepositoryStore> {
+        Ok(RepositoryStore {
+            backend: self.backend.clone(),
+            cipher: RepositoryCipher::new(&repository.key())?,
+            may_compress: repository.config().version > 1,
         })
+    }
+
+    pub(super) fn open_for_upload(&self, view: &Arc<IndexView>) -> Result<Repository<IndexedIdsStatus>> {
+        self.open_at(locate_in(view.clone())?)?.to_indexed_ids().plain()
     }
 
     /// A snapshot that cannot be read must not hide the others. The check reports it.
@@ -75,8 +61,18 @@ impl RepositoryAccess {
         Ok(ids.iter().map(describe).collect())
     }
 
+    /// The target may have lost a pack during the backup, and a node of release 0.4.0 builds on lost packs.
     pub(super) fn publish(&self, backups: Vec<VolumeBackup>) -> Result<Vec<VolumeBackup>> {
         let repository = self.open()?;
+        let store = self.store_of(&repository)?;
+        let roots =
+            backups.iter().map(|backup| backup.tree_id.parse()).collect::<RusticResult<Vec<Id>>>().plain()?;
+        let trees = TreeSurvey::take(&store, &PackIndex::load_for_backups(&store)?, &roots)?;
+        ensure!(
+            roots.iter().all(|root| trees.is_whole(root)),
+            "the target has lost or altered a part of the new backup: run `xctl backups prune`, which finds what to \
+             store again"
+        );
         let publish = |backup: VolumeBackup| {
             repository.save_snapshots(vec![record::write(&backup)?]).plain()?;
             Ok(VolumeBackup { id: self.backend.publish_snapshot()?.to_hex().to_string(), ..backup })
@@ -84,49 +80,31 @@ impl RepositoryAccess {
         backups.into_iter().map(publish).collect()
     }
 
-    pub(super) fn prune_and_check(&self, task: &PruneTask) -> Result<()> {
-        let repository = self.open()?;
-        let expired = task.expired_ids.iter().map(|id| id.parse()).collect::<RusticResult<Vec<SnapshotId>>>();
-        repository.delete_snapshots(&expired.plain()?).plain()?;
-        let options = PruneOptions::default().keep_delete(Span::new().seconds(task.grace_seconds));
-        let plan = repository.prune_plan(&options).plain().context(DAMAGED)?;
-        repository.prune(&options, plan).plain()?;
-
-        let part = ReadSubsetOption::IdSubSet((task.checked_part, task.parts.max(1)));
-        let findings = repository.check(CheckOptions::default().read_data(true).read_data_subset(part));
-        // rustic exports neither the levels nor the kinds of its findings.
-        let findings = findings.plain().context(DAMAGED)?.0;
-        let mut errors = findings.iter().filter(|(level, _)| format!("{level:?}") == "Error");
-        match errors.find(|(_, error)| !is_size_of_unused_pack(&format!("{error:?}"))) {
-            Some((_, error)) => Err(anyhow!("{error}").context(DAMAGED)),
-            None => Ok(()),
-        }
+    pub(super) fn remove_snapshots(&self, ids: &[String]) -> Result<()> {
+        let ids = ids.iter().map(|id| id.parse()).collect::<RusticResult<Vec<SnapshotId>>>().plain()?;
+        self.open()?.delete_snapshots(&ids).plain()
     }
 
-    fn locate(&self) -> Result<Repository<()>> {
-        let backends = RepositoryBackends::new(self.backend.clone(), None);
-        Repository::new(&RepositoryOptions::default().no_cache(true), &backends).plain()
+    pub(super) fn locate(&self) -> Result<Repository<()>> {
+        locate_in(self.backend.clone())
+    }
+
+    fn open(&self) -> Result<Repository<OpenStatus>> {
+        self.open_at(self.locate()?)
+    }
+
+    fn open_at(&self, place: Repository<()>) -> Result<Repository<OpenStatus>> {
+        const OTHER: &str = "the target has another repository than before: enable backups again";
+        let credentials = Credentials::Masterkey(serde_json::from_str(&self.key.master_key)?);
+        let repository = place.open(&credentials).plain().context(OTHER)?;
+        ensure!(*repository.config().id.to_hex() == self.key.repository_id, OTHER);
+        Ok(repository)
     }
 }
 
-const DAMAGED: &str = "the repository is damaged (run `restic check --read-data`)";
-
-/// An interrupted backup leaves packs that are in no index. One pruning marks them for removal, and the next forgets
-/// their sizes. They are removed all the same.
-fn is_size_of_unused_pack(finding: &str) -> bool {
-    finding.starts_with("PackSizeMismatchIndex") && finding.contains("to_delete: true")
-}
-
-/// Databases and disks change in place, so chunks of a fixed size find as much of them again as those that follow the
-/// content. They also spare a rolling hash, whose tables rustic computes for each file.
-fn new_config() -> Result<ConfigOptions> {
-    let mut config = ConfigOptions::default();
-    config.set_chunker = Some(Chunker::FixedSize);
-    config.set_compression = Some(ZSTD_LEVEL);
-    config.set_datapack_size = Some(PACK_SIZE.parse().map_err(anyhow::Error::msg)?);
-    config.set_datapack_growfactor = Some(0);
-    config.set_treepack_growfactor = Some(0);
-    Ok(config)
+fn locate_in(backend: Arc<dyn WriteBackend>) -> Result<Repository<()>> {
+    Repository::new(&RepositoryOptions::default().no_cache(true), &RepositoryBackends::new(backend, None))
+        .plain()
 }
 
 /// Makes one line of rustic's errors, which are reports of several paragraphs.

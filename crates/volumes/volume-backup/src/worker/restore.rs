@@ -6,13 +6,12 @@
 use std::collections::HashMap;
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
-use std::panic::resume_unwind;
-use std::thread;
+use std::path::PathBuf;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use bytes::Bytes;
-use rustic_core::repofile::{BlobType, Node, NodeType, SnapshotFile};
-use rustic_core::{BlobId, DataId, IndexedFullStatus, Repository};
+use rustic_core::repofile::{BlobType, Node, NodeType};
+use rustic_core::{DataId, Id};
 use xebec_file_tree::TreeReceiver;
 use xebec_node_rpc::v1::tree_change::Change;
 use xebec_node_rpc::v1::{
@@ -20,14 +19,18 @@ use xebec_node_rpc::v1::{
 };
 use xebec_rpc::v1::VolumeBackup;
 
+use super::backup_reader::BackupReader;
 use super::parent_link::ParentLink;
-use super::repository::{PlainError as _, RepositoryAccess};
-use super::{ScratchFolder, nodes, record};
+use super::repository::RepositoryAccess;
+use super::volume_walk::check_folder_depth;
+use super::{ScratchFolder, nodes};
 use crate::worker_channel::MAX_OPEN_CALLS;
 
 /// Zeros become a hole from this length on.
-const BLOCK_BYTES: usize = 4096;
+pub(super) const BLOCK_BYTES: usize = 4096;
 static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
+/// Many small files are copies of each other, and all chunks of a hole are alike. So recent chunks are kept.
+const CACHED_BYTES: usize = 32 << 20;
 
 pub(super) fn run(
     parent: &ParentLink,
@@ -35,22 +38,23 @@ pub(super) fn run(
     scratch: &ScratchFolder,
     backup: &VolumeBackup,
 ) -> Result<()> {
-    let repository = repository.open()?.to_indexed().plain()?;
-    let snapshot: SnapshotFile = repository.get_file(&backup.id.parse().plain()?).plain()?;
-    let root = repository.node_from_path(snapshot.tree, &record::root_path(backup)).plain()?;
+    let (reader, root) = BackupReader::open(repository.open_store()?, backup)?;
     let copy = CopyWriter { parent, scratch, receiver: TreeReceiver::new(&scratch.path)?, offset: 0 };
-    let mut restore = TreeRestore { repository: &repository, copy, shared_files: HashMap::new() };
-    restore.fill_folder(&root)?;
+    let mut restore =
+        TreeRestore { reader, copy, shared_files: HashMap::new(), cached: HashMap::new(), cached_bytes: 0 };
+    restore.restore_tree(root)?;
     let mut receiver = restore.copy.receiver;
     receiver.apply(TreeChanges { ends_pass: true, ..TreeChanges::default() })?;
     Ok(receiver.finish().map(drop)?)
 }
 
 struct TreeRestore<'a> {
-    repository: &'a Repository<IndexedFullStatus>,
+    reader: BackupReader,
     copy: CopyWriter<'a>,
     /// The numbers of the files with several names.
     shared_files: HashMap<FileIdentity, u64>,
+    cached: HashMap<Id, Bytes>,
+    cached_bytes: usize,
 }
 
 /// During a backup without a pause, another file can get the inode of a removed one.
@@ -62,22 +66,35 @@ struct FileIdentity {
 }
 
 impl TreeRestore<'_> {
-    /// Fills the receiver's current folder, and leaves it.
-    fn fill_folder(&mut self, folder: &Node) -> Result<()> {
-        let tree =
-            self.repository.get_tree(&folder.subtree.context("a folder has no list of entries")?).plain()?;
-        tree.nodes.iter().try_for_each(|node| self.restore_entry(node))?;
-        Ok(self.copy.apply(Change::LeaveFolder(nodes::to_attributes(folder)))?)
+    fn restore_tree(&mut self, root: Node) -> Result<()> {
+        // From the root to the receiver's current folder, each with the entries that are left.
+        let mut folders = vec![(self.reader.list(&root)?.into_iter(), root)];
+        let mut path = PathBuf::new();
+        while let Some((entries, folder)) = folders.last_mut() {
+            let Some(node) = entries.next() else {
+                self.copy.apply(Change::LeaveFolder(nodes::to_attributes(folder)))?;
+                folders.pop();
+                path.pop();
+                continue;
+            };
+            if !node.is_dir() {
+                self.create_entry(&node)?;
+                continue;
+            }
+            path.push(node.name());
+            check_folder_depth(&path)?;
+            self.create_entry(&node)?;
+            folders.push((self.reader.list(&node)?.into_iter(), node));
+        }
+        Ok(())
     }
 
-    fn restore_entry(&mut self, node: &Node) -> Result<()> {
+    /// The receiver stays in a new folder.
+    fn create_entry(&mut self, node: &Node) -> Result<()> {
         let name = Bytes::copy_from_slice(node.name().as_bytes());
         let mut special = SpecialFile { name: name.clone(), ..SpecialFile::default() };
         match &node.node_type {
-            NodeType::Dir => {
-                self.copy.apply(Change::EnterFolder(name))?;
-                return self.fill_folder(node);
-            }
+            NodeType::Dir => return Ok(self.copy.apply(Change::EnterFolder(name))?),
             NodeType::File if node.meta.links > 1 && node.meta.inode != 0 => {
                 return self.restore_link(node, name);
             }
@@ -109,32 +126,32 @@ impl TreeRestore<'_> {
     fn restore_file(&mut self, node: &Node, place: open_file::File) -> Result<()> {
         self.copy.apply(Change::OpenFile(OpenFile { file: Some(place) }))?;
         self.copy.offset = 0;
-        let content = node.content.as_deref().unwrap_or_default();
-        if let [only] = content {
-            // Many small files are copies of each other.
-            let chunk = self.repository.get_blob_cached(&BlobId::from(**only), BlobType::Data).plain()?;
-            self.copy.write_all(&chunk)?;
-        } else {
-            for ids in content.chunks(MAX_OPEN_CALLS) {
-                self.read_chunks(ids)?.iter().try_for_each(|chunk| self.copy.write_all(chunk))?;
-            }
+        for ids in node.content.as_deref().unwrap_or_default().chunks(MAX_OPEN_CALLS) {
+            self.cache_chunks(ids)?;
+            ids.iter().try_for_each(|id| self.copy.write_all(&self.cached[&**id]))?;
         }
         let end = CloseFile { size_bytes: node.meta.size, attributes: Some(nodes::to_attributes(node)) };
         Ok(self.copy.apply(Change::CloseFile(end))?)
     }
 
-    /// All at once, since each may wait for a distant target.
-    fn read_chunks(&self, ids: &[DataId]) -> Result<Vec<Bytes>> {
-        let repository = self.repository;
-        let read = |id: &DataId| repository.cat_blob(BlobType::Data, &id.to_hex()).plain();
-        thread::scope(|scope| {
-            let readers = Vec::from_iter(ids.iter().map(|id| scope.spawn(move || read(id))));
-            readers
-                .into_iter()
-                .map(|reader| reader.join().unwrap_or_else(|panic| resume_unwind(panic)))
-                .collect()
-        })
+    fn cache_chunks(&mut self, ids: &[DataId]) -> Result<()> {
+        if self.cached_bytes > CACHED_BYTES {
+            self.cached.clear();
+            self.cached_bytes = 0;
+        }
+        let mut missing =
+            Vec::from_iter(ids.iter().map(|id| **id).filter(|id| !self.cached.contains_key(id)));
+        missing.dedup();
+        for (id, chunk) in missing.iter().zip(self.reader.read(BlobType::Data, &missing)?) {
+            self.cached_bytes += chunk.len().max(BLOCK_BYTES);
+            self.cached.insert(*id, chunk);
+        }
+        Ok(())
     }
+}
+
+pub(super) fn is_zeros(block: &[u8]) -> bool {
+    *block == ZEROS[..block.len()]
 }
 
 /// Writes to the receiver's open file.
@@ -157,7 +174,6 @@ impl CopyWriter<'_> {
 impl Write for CopyWriter<'_> {
     /// Takes the blocks up to the next start or end of a hole.
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let is_zeros = |block: &[u8]| *block == ZEROS[..block.len()];
         let is_hole = bytes.chunks(BLOCK_BYTES).next().is_none_or(is_zeros);
         let alike = bytes.chunks(BLOCK_BYTES).take_while(|block| is_zeros(block) == is_hole);
         let length = alike.map(<[u8]>::len).sum();

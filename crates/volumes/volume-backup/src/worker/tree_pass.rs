@@ -6,11 +6,12 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use xebec_file_tree::{FileVersion, PassStart, TreeEntry, at, check_depth};
+use xebec_file_tree::{FileVersion, PassStart, TreeEntry, at};
 use xxhash_rust::xxh3::Xxh3Default;
 
 use super::nodes::{self, ChangeMark};
 use super::upload::{ContentSource, EntrySink};
+use super::volume_walk::{VolumeWalk, WalkStep};
 
 /// Holes are read like data, and a pod makes petabytes of them at once. So the size of a volume's files may exceed
 /// this only by a multiple of what they take on the disk.
@@ -32,32 +33,21 @@ impl SavedVersions {
     pub(super) fn lags_by(&self, folder: &Path, limit_bytes: u64) -> Result<bool> {
         let root = TreeEntry::open_root(folder).map_err(at(folder))?;
         let start = PassStart::after_sync(&root)?;
-        Ok(self.count_changed_bytes(&root, Path::new(""), start, limit_bytes)? > limit_bytes)
-    }
-
-    /// It stops counting beyond the limit.
-    fn count_changed_bytes(
-        &self,
-        entry: &TreeEntry,
-        path: &Path,
-        start: PassStart,
-        limit_bytes: u64,
-    ) -> Result<u64> {
-        let is_saved = start.version(&entry.metadata).is_some_and(|version| self.contains(path, version));
-        let mut changed_bytes =
-            if is_saved { 0 } else { (entry.metadata.blocks() * 512).max(MIN_ENTRY_BYTES) };
-        if !entry.metadata.is_dir() {
-            return Ok(changed_bytes);
-        }
-        check_depth(path.iter().count())?;
-        for name in entry.list().map_err(at(path))? {
-            let Some(left_bytes) = limit_bytes.checked_sub(changed_bytes) else { break };
-            let path = path.join(&name);
-            if let Some(child) = entry.find_child(&name).map_err(at(&path))? {
-                changed_bytes += self.count_changed_bytes(&child, &path, start, left_bytes)?;
+        let mut walk = VolumeWalk::new(root);
+        let mut changed_bytes = 0;
+        while changed_bytes <= limit_bytes
+            && let Some((path, step)) = walk.advance()?
+        {
+            let found = match &step {
+                WalkStep::Enter(folder) => &folder.metadata,
+                WalkStep::Leaf(entry) => &entry.metadata,
+                WalkStep::Leave(..) => continue,
+            };
+            if !start.version(found).is_some_and(|version| self.contains(path, version)) {
+                changed_bytes += (found.blocks() * 512).max(MIN_ENTRY_BYTES);
             }
         }
-        Ok(changed_bytes)
+        Ok(changed_bytes > limit_bytes)
     }
 }
 
@@ -69,48 +59,29 @@ pub(super) fn add_volume(
     sink: &mut EntrySink,
 ) -> Result<SavedVersions> {
     let root = TreeEntry::open_root(folder).map_err(at(folder))?;
-    let mut pass = TreePass {
-        start: PassStart::after_sync(&root)?,
-        secret,
-        sink,
-        versions: Vec::new(),
-        sizes: SizeCheck::default(),
+    let start = PassStart::after_sync(&root)?;
+    let mut versions = Vec::new();
+    let mut describe = |entry: &TreeEntry, path: &Path| {
+        let version = start.version(&entry.metadata);
+        versions.extend(version.map(|version| fingerprint(path, version)));
+        let mark = if version.is_some() { ChangeMark::Settled { secret } } else { ChangeMark::Recent };
+        nodes::from_entry(entry, path.file_name().unwrap_or(name), mark).map_err(at(path))
     };
-    pass.add(root, name, Path::new(""))?;
-    pass.versions.sort_unstable();
-    Ok(SavedVersions(pass.versions))
-}
-
-struct TreePass<'a> {
-    start: PassStart,
-    secret: u64,
-    sink: &'a mut EntrySink,
-    versions: Vec<u64>,
-    sizes: SizeCheck,
-}
-
-impl TreePass<'_> {
-    fn add(&mut self, entry: TreeEntry, name: &OsStr, path: &Path) -> Result<()> {
-        let version = self.start.version(&entry.metadata);
-        self.versions.extend(version.map(|version| fingerprint(path, version)));
-        let mark =
-            if version.is_some() { ChangeMark::Settled { secret: self.secret } } else { ChangeMark::Recent };
-        let node = nodes::from_entry(&entry, name, mark).map_err(at(path))?;
-        if !entry.metadata.is_dir() {
-            self.sizes.add(&entry, path)?;
-            let content = entry.metadata.is_file().then_some(ContentSource::Volume(entry));
-            return self.sink.add(path, node, content);
-        }
-        check_depth(path.iter().count())?;
-        self.sink.add(path, node, None)?;
-        for name in entry.list().map_err(at(path))? {
-            let path = path.join(&name);
-            if let Some(child) = entry.find_child(&name).map_err(at(&path))? {
-                self.add(child, &name, &path)?;
+    let mut sizes = SizeCheck::default();
+    let mut walk = VolumeWalk::new(root);
+    while let Some((path, step)) = walk.advance()? {
+        match step {
+            WalkStep::Enter(folder) => sink.add(path, describe(folder, path)?, None)?,
+            WalkStep::Leaf(entry) => {
+                let node = describe(&entry, path)?;
+                sizes.add(&entry, path)?;
+                sink.add(path, node, entry.metadata.is_file().then_some(ContentSource::Volume(entry)))?;
             }
+            WalkStep::Leave(..) => {}
         }
-        Ok(())
     }
+    versions.sort_unstable();
+    Ok(SavedVersions(versions))
 }
 
 /// Refuses files that would take days to read, although they take no room.

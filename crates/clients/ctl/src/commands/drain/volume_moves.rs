@@ -17,8 +17,7 @@ use xebec_volume_records::volume_move::{MOVE_TO, place_on_node};
 use xebec_volume_rules::volume_group::VolumeGroup;
 
 use super::DrainArgs;
-use crate::commands::volume::move_to_node::{list_built_in_volumes, move_group};
-use crate::commands::volume::sleeping_users::refuse_sleeping_user;
+use crate::commands::volume::move_to_node::{fetch_sleeping_pods, list_built_in_volumes, move_group};
 use crate::output::Output;
 use crate::session::Session;
 
@@ -36,6 +35,10 @@ pub(super) async fn run(
     for node in [source, ""] {
         let params = ListParams { field_selector: format!("spec.nodeName={node}"), ..ListParams::default() };
         pods.extend(session.client.list(pod::KIND, "", &params).await?.items);
+    }
+    // A selector chooses among the pods that run.
+    if args.pod_selector.is_none() {
+        pods.extend(fetch_sleeping_pods(session, "", &volumes).await?);
     }
     let mut nodes = session.client.list(node::KIND, "", &ListParams::default()).await?.items;
     nodes.retain(|node| node.name() != source);
@@ -58,9 +61,6 @@ pub(super) async fn run(
         if let Some(pod) = staying {
             out.note(format!("Warning: claim {claim} stays, because its pod {} does", pod.name()))?;
         } else if !group.pods.is_empty() || args.pod_selector.is_none() {
-            if !args.force {
-                refuse_sleeping_user(session, &group).await?;
-            }
             let target = choose_target(&group, &claim, &nodes, &placed)?;
             for volume in placed.iter_mut().filter(|it| group.volumes.iter().any(|own| own.uid() == it.uid()))
             {

@@ -21,7 +21,7 @@ use xebec_model::storage::{SELECTED_NODE, uses_claim};
 use xebec_model::{node, pod};
 use xebec_rpc::v1::volumes_client::VolumesClient;
 use xebec_rpc::v1::{ExportVolumeRequest, ImportVolumeRequest};
-use xebec_volume_rules::backup_policy::{BACKUP_PAUSE_SECONDS, pause_limit};
+use xebec_volume_records::pause_limit::{BACKUP_PAUSE_SECONDS, pause_limit};
 
 use super::parse_claim_name;
 use crate::output::Output;

@@ -54,18 +54,10 @@ pub(super) async fn fetch_state(session: &Session, name: &ClaimName) -> Result<C
     call(session, true, async |mut backups| backups.get_state(name.clone()).await).await
 }
 
-/// The oldest first.
-pub(super) async fn fetch_backups(
-    session: &Session,
-    request: ListBackupsRequest,
-) -> Result<Vec<VolumeBackup>> {
-    Ok(call_patiently(session, async |mut backups| backups.list(request).await).await?.backups)
-}
-
 pub(super) async fn list(session: &Session, args: &ListBackupsArgs, out: &mut Output) -> Result<()> {
     let namespace = if args.all_namespaces { String::new() } else { session.namespace.clone() };
     let request = ListBackupsRequest { namespace, claim: args.claim.clone().unwrap_or_default() };
-    let backups = fetch_backups(session, request).await?;
+    let backups = call_patiently(session, async |mut backups| backups.list(request).await).await?.backups;
     match args.format.output {
         format @ Some(StructuredFormat::Json | StructuredFormat::Yaml) => {
             // Unchecked keys: the output of this command.
@@ -77,7 +69,14 @@ pub(super) async fn list(session: &Session, args: &ListBackupsArgs, out: &mut Ou
             let headers = ["NAMESPACE", "ID", "CLAIM", "TIME", "SIZE", "ADDED", "PAUSE", "CONSISTENT"];
             let first = usize::from(!args.all_namespaces);
             let rows = Vec::from_iter(backups.iter().map(|backup| table_row(backup)[first..].to_vec()));
-            Ok(out.table(&headers[first..], &rows)?)
+            out.table(&headers[first..], &rows)?;
+            for backup in backups.iter().filter(|backup| backup.is_misdated) {
+                out.note(format!(
+                    "Backup {:.8} is dated in the future. Its time does not make it the newest.",
+                    backup.id
+                ))?;
+            }
+            Ok(())
         }
     }
 }
@@ -95,7 +94,9 @@ fn table_row(backup: &VolumeBackup) -> [String; 8] {
         HumanBytes(backup.size_bytes).to_string(),
         HumanBytes(backup.added_bytes).to_string(),
         format!("{}ms", backup.pause_millis),
-        if backup.inconsistency.is_empty() {
+        if backup.is_damaged {
+            "no: it is damaged, and cannot be restored".to_owned()
+        } else if backup.inconsistency.is_empty() {
             "yes".to_owned()
         } else {
             format!("no: {}", backup.inconsistency)
@@ -109,6 +110,7 @@ fn to_json(backup: &VolumeBackup) -> Value {
         "id": backup.id, "namespace": backup.namespace, "claim": backup.claim, "time": backup.time,
         "sizeBytes": backup.size_bytes, "addedBytes": backup.added_bytes, "pauseMillis": backup.pause_millis,
         "inconsistency": backup.inconsistency, "storageClass": backup.storage_class,
-        "capacityBytes": backup.capacity_bytes, "block": backup.is_block,
+        "capacityBytes": backup.capacity_bytes, "block": backup.is_block, "damaged": backup.is_damaged,
+        "claimUid": backup.claim_uid, "originUid": backup.origin_uid, "clusterId": backup.cluster_id,
     })
 }

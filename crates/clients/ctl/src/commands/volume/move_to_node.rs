@@ -12,13 +12,13 @@ use xebec_json::json;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
-use xebec_model::{node, pod};
+use xebec_model::{deployment, node, pod, stateful_set};
 use xebec_volume_records::local_path::{LOCAL_PATH_NODE, folder_node};
 use xebec_volume_records::volume_move::{MOVE_STATUS, MOVE_TO, MOVE_TO_CLASS, MovePhase, MoveStatus};
+use xebec_volume_rules::sleeping_pods::list_sleeping_pods;
 use xebec_volume_rules::volume_group::VolumeGroup;
 
 use super::parse_claim_name;
-use super::sleeping_users::refuse_sleeping_user;
 use crate::output::Output;
 use crate::session::Session;
 
@@ -58,7 +58,6 @@ pub(super) async fn run(session: &Session, args: &MoveVolumeArgs, out: &mut Outp
             bail!("node {target} cannot take claim {name:?}: {obstacle} (use --force to override)");
         }
         check_controllers(&group)?;
-        refuse_sleeping_user(session, &group).await?;
     }
     move_group(session, &group, target, out).await
 }
@@ -82,7 +81,9 @@ impl ClaimSurroundings {
         let node = volumes.iter().find(|it| it.name() == volume).and_then(folder_node).map(str::to_owned);
         let node =
             node.with_context(|| format!("claim {name:?} is not of a built-in class, so it is on no node"))?;
-        let pods = session.client.list(pod::KIND, &session.namespace, &ListParams::default()).await?.items;
+        let mut pods =
+            session.client.list(pod::KIND, &session.namespace, &ListParams::default()).await?.items;
+        pods.extend(fetch_sleeping_pods(session, &session.namespace, &volumes).await?);
         Ok(Self { claim, node, volumes, pods })
     }
 
@@ -102,6 +103,19 @@ pub(super) fn check_controllers(group: &VolumeGroup<'_>) -> Result<()> {
         ),
         None => Ok(()),
     }
+}
+
+/// Of all namespaces, if that is empty.
+pub(crate) async fn fetch_sleeping_pods(
+    session: &Session,
+    namespace: &str,
+    volumes: &[Object],
+) -> Result<Vec<Object>> {
+    let mut workloads = Vec::new();
+    for kind in [deployment::KIND, stateful_set::KIND] {
+        workloads.extend(session.client.list(kind, namespace, &ListParams::default()).await?.items);
+    }
+    Ok(list_sleeping_pods(&workloads, volumes))
 }
 
 pub(crate) async fn list_built_in_volumes(session: &Session) -> Result<Vec<Object>> {
@@ -178,13 +192,15 @@ pub(super) fn describe_failure(volume: &Object) -> String {
 }
 
 fn describe(status: Option<MoveStatus>) -> String {
-    let Some(MoveStatus { phase, copied_bytes, total_bytes, error }) = status else {
+    let Some(MoveStatus { phase, copied_bytes, total_bytes, error, obstacle }) = status else {
         return "waiting for the leader".to_owned();
     };
     match phase {
         MovePhase::Parting => "giving up its secondary copy".to_owned(),
         MovePhase::Copied => "waiting for the other claims of its pods".to_owned(),
-        MovePhase::Stopping => "stopping its pods, and copying the rest".to_owned(),
+        MovePhase::Stopping => {
+            obstacle.unwrap_or_else(|| "stopping its pods, and copying the rest".to_owned())
+        }
         _ if total_bytes > 0 => format!("copied {} of {}", HumanBytes(copied_bytes), HumanBytes(total_bytes)),
         _ if !error.is_empty() => format!("trying again after: {error}"),
         _ => "copying".to_owned(),

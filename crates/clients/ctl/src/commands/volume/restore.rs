@@ -1,6 +1,6 @@
 //! `volume restore`: replaces the data of a claim, or creates a claim for a backup. The leader goes on without it.
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 use indicatif::HumanBytes;
 use tokio::time::sleep;
@@ -11,11 +11,11 @@ use xebec_json::json;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
 use xebec_model::storage::uses_claim;
 use xebec_model::{namespace, pod};
-use xebec_rpc::v1::{ClaimBackupState, ClaimName, ListBackupsRequest, RestoreVolumeRequest, VolumeBackup};
+use xebec_rpc::v1::{ChosenBackup, ClaimBackupState, ClaimName, RestoreVolumeRequest, VolumeBackup};
 use xebec_volume_records::volume_restore::{SOURCE_GROUP, SOURCE_KIND};
 
 use super::archive::{find_only_node, provide_volume};
-use super::backup::{fetch_backups, fetch_state, start_time};
+use super::backup::{fetch_state, start_time};
 use super::parse_claim_name;
 use crate::commands::backups::{POLL_INTERVAL, call, call_patiently};
 use crate::output::Output;
@@ -23,7 +23,7 @@ use crate::session::Session;
 
 #[derive(Args)]
 pub(crate) struct RestoreVolumeArgs {
-    /// The claim's name. Its pods are restarted, and its present data is kept like that of a deleted claim
+    /// The claim's name. The other claims of its pods go back to the same instant. The pods are restarted, and the present data is kept like that of a deleted claim
     #[arg(value_parser = parse_claim_name)]
     claim: String,
     /// The ID of a backup, or the name of a claim for its newest one (default: this claim's newest)
@@ -35,8 +35,11 @@ pub(crate) struct RestoreVolumeArgs {
     /// Also stop pods without a controller, and take a newest backup that is not that of one instant
     #[arg(long)]
     force: bool,
+    /// Leave the claims that were backed up with it as they are
+    #[arg(long)]
+    alone: bool,
     /// End a restore that is under way; the claim keeps its data
-    #[arg(long, conflicts_with_all = ["from", "node", "force"])]
+    #[arg(long, conflicts_with_all = ["from", "node", "force", "alone"])]
     cancel: bool,
 }
 
@@ -47,13 +50,17 @@ pub(super) async fn run(session: &Session, args: &RestoreVolumeArgs, out: &mut O
         call(session, false, async |mut backups| backups.cancel_restore(name.clone()).await).await?;
         return Ok(out.line(format!("{title} keeps its data"))?);
     }
-    let backup = choose_backup(session, args).await?;
-    let source = format!("backup {:.8} of {}", backup.id, start_time(&backup));
+    let ChosenBackup { backup, passed_over, companions } = choose_backup(session, args).await?;
+    let backup = backup.unwrap_or_default();
+    if let Some(damaged) = passed_over {
+        out.note(format!("The newer backup {:.8} of {} is damaged.", damaged.id, start_time(&damaged)))?;
+    }
     match session.client.get(CLAIMS, &name.namespace, &name.claim).await {
-        Ok(_) => order_in_place(session, args, &backup).await?,
+        Ok(_) => order_in_place(session, args, &backup, &companions).await?,
         Err(error) if error.reason == Reason::NotFound => {
             session.client.create(CLAIMS, &new_claim(&name, &backup)).await?;
             if args.node.is_none() && find_only_node(session).await.is_err() {
+                let source = describe_source(&backup);
                 return Ok(
                     out.line(format!("{title} created; it gets {source} on the node of its first pod"))?
                 );
@@ -62,6 +69,22 @@ pub(super) async fn run(session: &Session, args: &RestoreVolumeArgs, out: &mut O
         }
         Err(error) => return Err(error.into()),
     }
+    wait_for_restore(session, &name.claim, &backup, out).await?;
+    for companion in &companions {
+        wait_for_restore(session, &companion.claim, companion, out).await?;
+    }
+    Ok(())
+}
+
+async fn wait_for_restore(
+    session: &Session,
+    claim: &str,
+    backup: &VolumeBackup,
+    out: &mut Output,
+) -> Result<()> {
+    let name = ClaimName { namespace: session.namespace.clone(), claim: claim.to_owned() };
+    let title = format!("claim {}/{claim}", name.namespace);
+    let source = describe_source(backup);
     let mut progress = out.progress();
     loop {
         let state = fetch_state(session, &name).await?;
@@ -79,55 +102,67 @@ pub(super) async fn run(session: &Session, args: &RestoreVolumeArgs, out: &mut O
     Ok(out.line(format!("{title} restored from {source}"))?)
 }
 
-async fn choose_backup(session: &Session, args: &RestoreVolumeArgs) -> Result<VolumeBackup> {
-    let wanted = args.from.as_ref().unwrap_or(&args.claim);
-    let request = ListBackupsRequest { namespace: session.namespace.clone(), claim: String::new() };
-    let backups = fetch_backups(session, request).await?;
-    if let Some(newest) = backups.iter().rfind(|backup| backup.claim == *wanted) {
-        // A user who may not read the namespace sees no backups of an earlier one either.
-        let namespace = session.client.get(namespace::KIND, "", &session.namespace).await.ok();
-        ensure!(
-            namespace.is_none_or(|namespace| namespace.uid() == newest.namespace_uid),
-            "the newest backup of {wanted:?} is from an earlier namespace of this name: if it is the right one, \
-             use --from {:.8}",
-            newest.id
-        );
-        ensure!(
-            newest.inconsistency.is_empty() || args.force,
-            "the newest backup of {wanted:?} is not that of one instant ({}): name a backup with --from, or use --force",
-            newest.inconsistency
-        );
-        return Ok(newest.clone());
-    }
-    let mut by_id = backups.into_iter().filter(|backup| args.from.is_some() && backup.id.starts_with(wanted));
-    let backup = by_id.next().with_context(|| {
-        format!(
-            "namespace {} has no backup with the ID or the claim {wanted:?}: see `xctl volume backups`",
-            session.namespace
-        )
-    })?;
-    ensure!(by_id.next().is_none(), "the IDs of several backups begin with {wanted:?}: give more digits");
-    Ok(backup)
+fn describe_source(backup: &VolumeBackup) -> String {
+    format!("backup {:.8} of {}", backup.id, start_time(backup))
 }
 
-async fn order_in_place(session: &Session, args: &RestoreVolumeArgs, backup: &VolumeBackup) -> Result<()> {
+fn new_request(session: &Session, args: &RestoreVolumeArgs, backup: &str) -> RestoreVolumeRequest {
+    RestoreVolumeRequest {
+        namespace: session.namespace.clone(),
+        claim: args.claim.clone(),
+        backup: backup.to_owned(),
+        node: args.node.clone().unwrap_or_default(),
+        is_alone: args.alone,
+    }
+}
+
+/// Only a damaged backup is passed over. Between an older and an inconsistent one, the user chooses.
+async fn choose_backup(session: &Session, args: &RestoreVolumeArgs) -> Result<ChosenBackup> {
+    let ask = async |name: &str| {
+        let request = new_request(session, args, name);
+        call_patiently(session, async |mut backups| backups.choose(request).await).await
+    };
+    let wanted = args.from.as_ref().unwrap_or(&args.claim);
+    let chosen = ask(wanted).await?;
+    let whole = chosen.passed_over.as_ref().filter(|newer| !newer.is_damaged);
+    let Some(newest) = whole.or(chosen.backup.as_ref()).filter(|newest| newest.claim == *wanted) else {
+        return Ok(chosen);
+    };
+    // A user who may not read the namespace sees no backups of an earlier one either.
+    let namespace = session.client.get(namespace::KIND, "", &session.namespace).await.ok();
+    ensure!(
+        namespace.is_none_or(|namespace| namespace.uid() == newest.namespace_uid),
+        "the newest backup of {wanted:?} is from an earlier namespace of this name: if it is the right one, \
+         use --from {:.8}",
+        newest.id
+    );
+    ensure!(
+        newest.inconsistency.is_empty() || newest.accepts_inconsistency || args.force,
+        "the newest backup of {wanted:?} is not that of one instant ({}): name a backup with --from, or use --force",
+        newest.inconsistency
+    );
+    if whole.is_some() { ask(&newest.id).await } else { Ok(chosen) }
+}
+
+async fn order_in_place(
+    session: &Session,
+    args: &RestoreVolumeArgs,
+    backup: &VolumeBackup,
+    companions: &[VolumeBackup],
+) -> Result<()> {
     if !args.force {
         let pods = session.client.list(pod::KIND, &session.namespace, &ListParams::default()).await?.items;
-        if let Some(pod) =
-            pods.iter().find(|pod| uses_claim(pod, &args.claim) && pod.controller_uid().is_none())
-        {
+        let is_stopped = |pod: &Object| {
+            uses_claim(pod, &args.claim) || companions.iter().any(|it| uses_claim(pod, &it.claim))
+        };
+        if let Some(pod) = pods.iter().find(|pod| is_stopped(pod) && pod.controller_uid().is_none()) {
             bail!(
                 "pod {} has no controller, so nothing would start it again (use --force to override)",
                 pod.name()
             );
         }
     }
-    let request = RestoreVolumeRequest {
-        namespace: session.namespace.clone(),
-        claim: args.claim.clone(),
-        backup: backup.id.clone(),
-        node: args.node.clone().unwrap_or_default(),
-    };
+    let request = new_request(session, args, &backup.id);
     call_patiently(session, async |mut backups| backups.restore(request).await).await.map(drop)
 }
 

@@ -1,4 +1,4 @@
-//! Gives the data of a deleted claim only to those who may see that claim in the history.
+//! Gives the folder and the backups of a deleted claim only to those who may see that claim in the history.
 //!
 //! Nodes and controllers compare the namespace's name. But an earlier namespace of that name may have been another
 //! tenant's, and the uid of a claim is no secret: it is in the name of its volume.
@@ -9,6 +9,7 @@ use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::object::Object;
 use xebec_history::{HistoryQuery, HistoryRecord, RecordSelection, namespace_uid};
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
+use xebec_volume_records::lineage::{LINEAGE, Lineage};
 use xebec_volume_records::local_path::EARLIER_CLAIM;
 
 use crate::AccessRequest;
@@ -22,18 +23,31 @@ pub(crate) async fn check(
     if admission.target.row.built_in_kind() != Some(CLAIMS.name) {
         return Ok(());
     }
-    let Some(uid) = new.annotation(EARLIER_CLAIM) else { return Ok(()) };
-    let is_unchanged = old.is_some_and(|old| old.annotation(EARLIER_CLAIM) == Some(uid));
-    if is_unchanged
-        || reads_all_namespaces(admission, new)
-        || Box::pin(was_in_namespace(admission, new, uid)).await?
-    {
+    let is_new = |key: &str| {
+        new.annotation(key).is_some() && new.annotation(key) != old.and_then(|it| it.annotation(key))
+    };
+    // The binder copies the lineage from the claim's volume.
+    let is_from_volume = old.is_some() && !admission.ctx.is_from_client();
+    let has_new_lineage = is_new(LINEAGE) && !is_from_volume;
+    if !is_new(EARLIER_CLAIM) && !has_new_lineage || reads_all_namespaces(admission, new) {
         return Ok(());
     }
-    let detail = format!(
-        "the annotation {EARLIER_CLAIM} names no claim in the history of this namespace: remove it, and use `xctl undo`"
-    );
-    Err(forbidden(&admission.target.row, new.name(), &detail))
+    let refuse = |key: &str| {
+        let detail = format!(
+            "the annotation {key} names no claim in the history of this namespace: remove it, and use `xctl undo`"
+        );
+        Err(forbidden(&admission.target.row, new.name(), &detail))
+    };
+    let is_earlier = |past: &Object| Some(past.uid()) == new.annotation(EARLIER_CLAIM);
+    if is_new(EARLIER_CLAIM) && !Box::pin(was_in_namespace(admission, new, is_earlier)).await? {
+        return refuse(EARLIER_CLAIM);
+    }
+    let origin_uid = Lineage::from_claim(new).origin_uid;
+    let has_origin = |past: &Object| Lineage::from_claim(past).origin_uid == origin_uid;
+    if has_new_lineage && !Box::pin(was_in_namespace(admission, new, has_origin)).await? {
+        return refuse(LINEAGE);
+    }
+    Ok(())
 }
 
 /// The rights of a controller do not count, since it copies the annotations of a user's template.
@@ -46,7 +60,7 @@ fn reads_all_namespaces(admission: &AdmissionContext<'_>, claim: &Object) -> boo
 async fn was_in_namespace(
     admission: &AdmissionContext<'_>,
     claim: &Object,
-    uid: &str,
+    is_wanted: impl Fn(&Object) -> bool + Sync,
 ) -> Result<bool, ApiError> {
     let Some(namespace) = namespace_uid(admission.state, claim.namespace()) else { return Ok(false) };
     let query = HistoryQuery {
@@ -59,7 +73,7 @@ async fn was_in_namespace(
     };
     let mut is_found = false;
     let search = |record: HistoryRecord| {
-        is_found = record.before.is_some_and(|json| Object::from_json_lossy(&json).uid() == uid);
+        is_found = record.before.is_some_and(|json| is_wanted(&Object::from_json_lossy(&json)));
         if is_found { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
     match admission.history.visit(query, namespace, search).await {

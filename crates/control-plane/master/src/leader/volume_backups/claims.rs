@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use tokio::time::Instant;
 use xebec_apimachinery::excerpt::shorten;
 use xebec_apimachinery::object::Object;
+use xebec_cluster_backup::is_out_of_room;
 use xebec_controllers::EventType;
 use xebec_model::storage::{capacity_bytes, class_name};
 use xebec_node_rpc::v1::worker_job::Task;
@@ -14,18 +15,21 @@ use xebec_node_rpc::v1::{BackupSource, BackupTask, JobResult, PublishTask};
 use xebec_rpc::v1::VolumeBackup;
 use xebec_state::State;
 use xebec_volume_backup::{JobEvent, StorageAccess};
+use xebec_volume_records::lineage::{Generation, Lineage};
 use xebec_volume_records::local_disk::FolderContent;
 use xebec_volume_records::local_path::folder_node;
+use xebec_volume_records::pause_limit::pause_limit;
 use xebec_volume_records::volume_backup::{BackupStatus, LastBackup};
-use xebec_volume_records::volume_move::MOVE_TO;
-use xebec_volume_rules::backup_policy::{is_scheduled, pause_limit};
+use xebec_volume_rules::backup_policy::is_scheduled;
 use xebec_volume_rules::volume_group::VolumeGroup;
 
-use super::JobContext;
-use crate::backups::catalog::start_time;
+use super::{JobContext, allows_backup};
+use crate::backups::catalog::{TargetBackups, start_time};
 use crate::backups::survey::{BoundClaim, find_namespace_uid};
-use crate::backups::target::{BackupTarget, leader_access};
-use crate::leader::volume_tasks::{MAX_ERROR_BYTES, pods_beside};
+use crate::backups::target::BackupTarget;
+use crate::backups::upkeep_record::UpkeepRecord;
+use crate::backups::writer_mark::WriterMark;
+use crate::leader::volume_tasks::{MAX_ERROR_BYTES, pods_beside, sleeping_pods_of};
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -45,7 +49,8 @@ impl ClaimGroup {
             |it: &&BoundClaim| it.claim.namespace() == namespace && folder_node(&it.volume) == Some(node);
         let near = Vec::from_iter(all.iter().filter(is_near));
         let volumes = Vec::from_iter(near.iter().map(|bound| bound.volume.clone()));
-        let pods = pods_beside(state, node, &first.volume);
+        let pods =
+            [pods_beside(state, node, &first.volume), sleeping_pods_of(state, namespace, &volumes)].concat();
         let names =
             |group: VolumeGroup<'_>| Vec::from_iter(group.volumes.iter().map(|it| it.name().to_owned()));
         let name = first.volume.name().to_owned();
@@ -54,7 +59,7 @@ impl ClaimGroup {
         let connected = connected.unwrap_or_else(|| vec![name]);
         let is_member = |bound: &&BoundClaim| {
             connected.iter().any(|name| name == bound.volume.name())
-                && bound.volume.annotation(MOVE_TO).is_none()
+                && allows_backup(bound)
                 && (is_scheduled(&bound.claim) || bound.status.is_requested())
         };
         let members = near.into_iter().filter(is_member).cloned().collect();
@@ -67,7 +72,12 @@ impl ClaimGroup {
     }
 
     fn describe(&self, bound: &BoundClaim, time: Timestamp) -> VolumeBackup {
+        let Generation { earlier_volumes, moves } = Generation::from_volume(&bound.volume);
         VolumeBackup {
+            claim_uid: bound.claim.uid().to_owned(),
+            origin_uid: Lineage::from_volume(&bound.volume).origin_uid,
+            earlier_volumes,
+            moves,
             namespace: bound.claim.namespace().to_owned(),
             namespace_uid: self.namespace_uid.clone(),
             claim: bound.claim.name().to_owned(),
@@ -91,6 +101,11 @@ impl JobContext {
     pub(super) async fn back_up_claims(self, group: ClaimGroup) -> bool {
         let outcome = Box::pin(self.store_and_publish(&group)).await;
         let mut has_succeeded = outcome.is_ok();
+        if outcome.as_ref().is_err_and(is_out_of_room)
+            && let Err(error) = self.edit_record(|record| record.has_leftovers = true).await
+        {
+            tracing::warn!("failed to record that a backup has left data at the full target: {error:#}");
+        }
         for (index, bound) in group.members.iter().enumerate() {
             let backup = outcome.as_ref().ok().and_then(|result| result.backups.get(index));
             let error = match (&outcome, backup) {
@@ -113,11 +128,15 @@ impl JobContext {
 
     async fn store_and_publish(&self, group: &ClaimGroup) -> Result<JobResult> {
         let target = BackupTarget::load(&self.master)?;
+        WriterMark::check_not_taken(&target.folder, &self.master.cluster_id).await?;
         let time = self.master.now();
         let source = |bound: &BoundClaim| BackupSource {
             volume: bound.volume.name().to_owned(),
             folder: String::new(),
-            parent_id: bound.status.last.as_ref().map(|last| last.id.clone()).unwrap_or_default(),
+            parent_id: match &bound.status.last {
+                Some(last) if !bound.status.is_lost => last.id.clone(),
+                _ => String::new(),
+            },
             backup: Some(group.describe(bound, time)),
         };
         let task = BackupTask {
@@ -140,6 +159,10 @@ impl JobContext {
             }
         };
         ensure!(stored.backups.len() == group.members.len(), "the node has not stored each volume");
+        let listing = TargetBackups::list(&self.master, &target).await?.listing;
+        let sequence = UpkeepRecord::load(&self.master.node.state()).inventory.next_sequence(&listing);
+        // A warning says that a hook has failed.
+        let is_as_asked = stored.warning.is_empty();
         // A node has no say in whose backup it is.
         let backups = group.members.iter().zip(stored.backups).map(|(bound, stored)| VolumeBackup {
             tree_id: stored.tree_id,
@@ -147,10 +170,14 @@ impl JobContext {
             added_bytes: stored.added_bytes,
             inconsistency: shorten(stored.inconsistency, MAX_ERROR_BYTES),
             pause_millis: stored.pause_millis,
+            accepts_inconsistency: is_as_asked && pause_limit(&bound.claim) == Ok(Duration::ZERO),
+            cluster_id: self.master.cluster_id.clone(),
+            sequence,
             ..group.describe(bound, time)
         });
         let task = Task::Publish(PublishTask { backups: backups.collect() });
-        let published = target.run_here(task, leader_access(&self.master, self.writer.term.number)).await?;
+        let published =
+            target.run_here(task, target.leader_access(&self.master, self.writer.term.number)).await?;
         Ok(JobResult { warning: stored.warning, ..published })
     }
 
@@ -192,6 +219,8 @@ impl JobContext {
                     cluster_id: self.master.cluster_id.clone(),
                 });
                 status.is_overdue = false;
+                status.is_lost = false;
+                status.is_suspended = false;
             }
             status.error.clone_from(&error);
             status.served_requests = bound.status.requests;

@@ -6,19 +6,20 @@ use jiff::Timestamp;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 use xebec_apimachinery::excerpt::shorten;
+use xebec_backup_rules::listing::BackupCondition;
+use xebec_backup_rules::retention::{BackupRetention, DatedBackup};
 use xebec_cluster_backup::file_names::{file_name, list_times};
 use xebec_cluster_backup::{BackupLocation, UnfinishedBackup};
 use xebec_volume_backup::StorageAccess;
 
 use super::JobContext;
-use crate::backups::retention::{BackupRetention, DatedBackup};
 use crate::backups::target::BackupTarget;
 use crate::leader::volume_tasks::MAX_ERROR_BYTES;
 use crate::services::cluster::backup::{BackupStream, open_stream};
 
 impl JobContext {
     /// Returns whether they are saved, and says so in the record.
-    pub(super) async fn save_objects(self, retention: BackupRetention) -> bool {
+    pub(super) async fn save_objects(self, retention: BackupRetention, served_requests: u64) -> bool {
         let time = self.master.now();
         let outcome = Box::pin(self.save_and_expire(time, retention)).await;
         let error = outcome.as_ref().err().map(|error| shorten(format!("{error:#}"), MAX_ERROR_BYTES));
@@ -28,6 +29,7 @@ impl JobContext {
         }
         let recorded = self.edit_record(|record| {
             record.objects_error = error.clone().unwrap_or_default();
+            record.served_objects_requests = served_requests;
             if error.is_none() {
                 record.objects_saved_at = Some(time);
             }
@@ -38,6 +40,8 @@ impl JobContext {
     async fn save_and_expire(&self, time: Timestamp, retention: BackupRetention) -> Result<()> {
         let target = BackupTarget::load(&self.master)?;
         target.storage(StorageAccess::Read).check_exists().await?;
+        let fence = target.leader_fence(&self.master, self.writer.term.number);
+        fence().await?;
         let parts = open_stream(&self.master).await?;
         let file = target.folder.join(&file_name(time));
         let passphrase = target.keys.passphrase.clone();
@@ -49,9 +53,11 @@ impl JobContext {
         .await??;
 
         let times = list_times(&target.folder).await?;
-        let dated = |&time| DatedBackup { series: String::new(), time, is_consistent: true, has_claim: true };
+        let dated =
+            |&time| DatedBackup { series: (), time, condition: BackupCondition::Sound, is_live: true };
         for index in retention.find_expired(&Vec::from_iter(times.iter().map(dated)), time) {
             let file = target.folder.join(&file_name(times[index]));
+            fence().await?;
             file.remove().await.with_context(|| format!("cannot remove {file}"))?;
         }
         Ok(())

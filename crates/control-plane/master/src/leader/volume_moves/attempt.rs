@@ -11,6 +11,7 @@ use xebec_volume_records::volume_move::{MovePhase, MoveStatus, after_move};
 use super::move_plan::MovePlan;
 use super::transfer::FolderTransfer;
 use super::{MoveError, VolumeMove};
+use crate::leader::volume_tasks::EVICTION_RETRY_DELAY;
 
 /// After a pass of this length, the last one is short too.
 const SHORT_PASS: Duration = Duration::from_millis(500);
@@ -39,10 +40,22 @@ impl VolumeMove {
         // Its companions may be waiting for a slot.
         drop(slot);
         status.error.clear();
-        while plan.has_unfinished_companion(&api.state(), &volume)? {
-            status.phase = MovePhase::Copied;
-            self.write_status(status).await?;
-            sleep(COMPANION_INTERVAL).await;
+        loop {
+            let pause = if plan.has_unfinished_companion(&api.state(), &volume)? {
+                status.phase = MovePhase::Copied;
+                COMPANION_INTERVAL
+            } else if self.can_stop_pods(&plan.pods(&api.state(), &volume), &volume, status).await {
+                break;
+            } else {
+                EVICTION_RETRY_DELAY
+            };
+            // A backup may write to the volume at the same moment.
+            if MoveStatus::from_volume(&self.read_volume()?).as_ref() != Some(status)
+                && let Err(error) = self.write_status(status).await
+            {
+                tracing::debug!(%error, "failed to report that a move waits");
+            }
+            sleep(pause).await;
         }
         if status.phase == MovePhase::Copied {
             transfer.copy_whole_pass(false).await?;

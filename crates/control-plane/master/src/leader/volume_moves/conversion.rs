@@ -12,6 +12,7 @@ use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::storage::{BETA_CLASS, capacity_bytes};
 use xebec_model::{node, persistent_volume as pv, persistent_volume_claim as pvc, storage_class};
 use xebec_state::{Key, Operation, Precondition, State, Transaction, TransactionReply};
+use xebec_volume_records::lineage::Lineage;
 use xebec_volume_records::local_disk::{FORMATTED, awaits_format};
 use xebec_volume_records::local_path::EARLIER_CLAIM;
 use xebec_volume_records::replicated::REPLICATED_PROVISIONER;
@@ -141,6 +142,7 @@ fn describe_successor(old: &Object, claim: &Object, class: &Object) -> Object {
     UID.set(&mut volume, uuid::Uuid::new_v4().to_string());
     MANAGED_FIELDS.remove(&mut volume);
     end_move(&mut volume);
+    Lineage::from_volume(old).successor().set(&mut volume);
     for key in [MOVES, RESTORE, EARLIER_CLAIM, BETA_CLASS] {
         ANNOTATIONS.remove_key(&mut volume, key);
     }

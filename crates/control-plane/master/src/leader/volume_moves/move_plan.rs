@@ -11,9 +11,9 @@ use xebec_model::{VolumePhase, node, pod, volume};
 use xebec_state::{Key, State};
 use xebec_volume_records::local_disk::{has_disk_on, is_local_disk};
 use xebec_volume_records::local_path::folder_node;
+use xebec_volume_records::operation::VolumeOperation;
 use xebec_volume_records::replicated::is_replicated;
 use xebec_volume_records::volume_move::{MOVE_TO, MovePhase, MoveStatus, closed_for};
-use xebec_volume_records::volume_restore::RestoreOrder;
 use xebec_volume_rules::copy_placement::CopyPlacement;
 use xebec_volume_rules::disk_room::{disk_bytes, room_bytes};
 
@@ -45,8 +45,10 @@ impl MovePlan {
         if !status::PHASE.is(volume, VolumePhase::Bound) {
             return Err(refused("it has no claim".to_owned()));
         }
-        if RestoreOrder::find_active(volume).is_some() {
-            return Err(refused("it is being restored".to_owned()));
+        if let Some(other @ (VolumeOperation::Restore(_) | VolumeOperation::Unreadable)) =
+            VolumeOperation::from_volume(volume)
+        {
+            return Err(refused(other.describe_obstacle()));
         }
         let node = state.get(&Key::new(node::KIND.plural, "", target)).and_then(decode_entry);
         let node = node.ok_or_else(|| refused(format!("node {target:?} does not exist")))?;

@@ -15,15 +15,16 @@ use xebec_controllers::{EventType, is_node_ready};
 use xebec_model::storage::capacity_bytes;
 use xebec_state::State;
 use xebec_volume_records::replication::{CopyMember, CopyState, CopyWait, ReplicatedVolume};
-use xebec_volume_records::volume_move::{MovePhase, MoveStatus, end_move, move_phase};
+use xebec_volume_records::volume_move::{MovePhase, MoveStatus, closed_for, end_move, move_phase};
 use xebec_volume_rules::volume_group::find_node_obstacle;
 
 use super::move_plan::{MovePlan, with_placement};
 use super::{MoveError, VolumeMove};
 use crate::backups::survey::find_node;
+use crate::leader::volume_tasks::EVICTION_RETRY_DELAY;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// The claim has no backups during a move, so one whose target gets no data must fail.
+/// The claim has no backups while a move copies, so one whose target gets no data must fail.
 const STALE_PATIENCE: Duration = Duration::from_secs(60);
 
 impl VolumeMove {
@@ -40,8 +41,15 @@ impl VolumeMove {
             }
             let plan = MovePlan::new(&self.writer.api().state(), &volume, &self.request)?;
             let mut next = self.advance(&self.writer.api().state(), &plan, &volume, stored, status)?;
-            let is_closed =
-                status.phase == MovePhase::Stopping && move_phase(&volume) == Some(MovePhase::Stopping);
+            if status.phase == MovePhase::Stopping && closed_for(&volume).is_none() {
+                let pods = plan.pods(&self.writer.api().state(), &volume);
+                if !self.can_stop_pods(&pods, &volume, status).await {
+                    self.write_step(&volume, next, status).await?;
+                    sleep(EVICTION_RETRY_DELAY).await;
+                    continue;
+                }
+            }
+            let is_closed = status.phase == MovePhase::Stopping && closed_for(&volume).is_some();
             is_unused &= is_closed;
             if next.state(next.record.primary().peer()) != CopyState::Stale {
                 progressed_at = Instant::now();

@@ -3,24 +3,19 @@
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::object::Object;
 use xebec_apiserver::{AccessRequest, RequestContext, Target};
-use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_backup_rules::choice::BackupScope;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
-use xebec_model::{condition, pod};
-use xebec_rpc::v1::{
-    ClaimBackupState, ClaimName, ListBackupsRequest, ListBackupsResponse, RestoreVolumeRequest, VolumeBackup,
-};
+use xebec_rpc::v1::{ClaimBackupState, ClaimName, ListBackupsRequest, ListBackupsResponse};
 use xebec_volume_records::local_path::folder_node;
-use xebec_volume_records::replicated::ReplicationSupport;
-use xebec_volume_records::replication::{CopySide, ReplicatedVolume};
+use xebec_volume_records::operation::VolumeOperation;
 use xebec_volume_records::volume_backup::BackupStatus;
-use xebec_volume_records::volume_move::MOVE_TO;
 use xebec_volume_records::volume_restore::{BackupChoice, RestoreOrder, RestorePhase};
 
-use super::{check_enabled, refusal};
-use crate::backups::catalog::BackupScope;
-use crate::backups::survey::{BoundClaim, find_namespace_uid, find_node};
-use crate::backups::target::{BackupTarget, NOT_ENABLED};
-use crate::leader::volume_restores::{check_fit, new_order_id};
+use super::{check_takes_requests, refusal};
+use crate::backups::catalog::TargetBackups;
+use crate::backups::survey::{BoundClaim, find_namespace_uid};
+use crate::backups::target::BackupTarget;
+use crate::backups::upkeep_record::UpkeepRecord;
 use crate::master::MasterContext;
 use crate::services::cluster::api_error;
 
@@ -36,102 +31,59 @@ impl UserRequest<'_> {
     pub(super) async fn list(self, request: &ListBackupsRequest) -> Result<ListBackupsResponse, ApiError> {
         let ListBackupsRequest { namespace, claim } = request;
         self.authorize("list", CLAIMS.plural, namespace, "").await?;
-        let mut backups = self.list_all().await?;
+        let backups = self.list_all().await?;
         let uid = self.find_visible_uid(namespace);
         let scope = BackupScope { namespace, namespace_uid: uid.as_deref() };
-        backups.retain(|it| {
-            (namespace.is_empty() || scope.contains(it)) && (claim.is_empty() || it.claim == *claim)
+        let listed = backups.listing.oldest_first().iter().filter(|it| {
+            (namespace.is_empty() || scope.contains(it)) && (claim.is_empty() || it.name.claim == *claim)
         });
-        Ok(ListBackupsResponse { backups })
+        Ok(ListBackupsResponse { backups: listed.map(|entry| backups.describe(entry)).collect() })
     }
 
     pub(super) async fn get_state(self, name: &ClaimName) -> Result<ClaimBackupState, ApiError> {
         self.authorize("get", CLAIMS.plural, &name.namespace, &name.claim).await?;
-        let mut state = describe(&self.find_volume(&name.namespace, &name.claim)?);
-        if state.is_backup_requested && check_enabled(self.master).is_err() {
-            state.is_backup_requested = false;
-            NOT_ENABLED.clone_into(&mut state.backup_error);
-        }
-        Ok(state)
+        self.describe_claim(&name.namespace, &name.claim)
     }
 
     pub(super) async fn start(self, name: &ClaimName) -> Result<ClaimBackupState, ApiError> {
         self.authorize("update", CLAIMS.plural, &name.namespace, &name.claim).await?;
-        check_enabled(self.master)?;
-        let ask = |volume: &mut Object| {
-            check_not_moving(volume)?;
-            if RestoreOrder::find_active(volume).is_some() {
-                return Err(refusal("the claim is being restored: wait for that"));
-            }
-            let mut status = BackupStatus::from_volume(volume);
-            status.requests += 1;
-            status.set(volume);
-            Ok(())
-        };
-        self.edit_volume(&name.namespace, &name.claim, ask).await
-    }
-
-    /// It shows the data to the claim's pods, and ends them.
-    pub(super) async fn restore(self, request: &RestoreVolumeRequest) -> Result<ClaimBackupState, ApiError> {
-        let RestoreVolumeRequest { namespace, claim, backup, node } = request;
-        self.authorize("update", CLAIMS.plural, namespace, claim).await?;
-        for verb in ["create", "delete"] {
-            self.authorize(verb, pod::KIND.plural, namespace, "").await?;
-        }
-        let volume = self.find_volume(namespace, claim)?;
-        if !node.is_empty() {
-            self.authorize("update", VOLUMES.plural, "", volume.name()).await?;
-            self.check_new_node(&volume, node)?;
-        }
-        let uid = find_namespace_uid(&self.master.node.state(), namespace);
-        let scope = BackupScope { namespace, namespace_uid: Some(&uid) };
-        let choice = BackupChoice::Named(if backup.is_empty() { claim } else { backup }.clone());
-        let backup = scope.choose(&self.list_all().await?, claim, &choice).map_err(refusal)?;
-        check_fit(&backup, &volume).map_err(refusal)?;
-        tracing::info!(user = self.context.user.name, namespace, claim, backup.id, "ordering a restore");
-        let order = |volume: &mut Object| {
-            check_not_moving(volume)?;
-            let earlier = RestoreOrder::find_active(volume);
-            if node.is_empty() && earlier.as_ref().is_some_and(|it| it.phase == RestorePhase::Replacing) {
-                return Err(refusal("the claim's data is being replaced: wait for that, or for its node"));
-            }
-            let mut order = RestoreOrder::new(new_order_id(), BackupChoice::Named(backup.id.clone()));
-            order.node = Some(node.clone()).filter(|node| !node.is_empty());
-            order.is_empty = order.node.is_some() || earlier.is_some_and(|it| it.is_empty);
-            let lacks_primary = ReplicatedVolume::from_volume(volume)
-                .is_some_and(|it| !it.record.is_current(it.record.primary()));
-            if lacks_primary && !order.is_empty {
-                return Err(refusal(
-                    "the claim's primary copy is not current: see `xctl why`, or give up both copies by naming a node with --node",
-                ));
-            }
-            order.set(volume);
-            Ok(())
-        };
-        self.edit_volume(namespace, claim, order).await
-    }
-
-    pub(super) async fn cancel_restore(self, name: &ClaimName) -> Result<ClaimBackupState, ApiError> {
-        self.authorize("update", CLAIMS.plural, &name.namespace, &name.claim).await?;
-        let cancel = |volume: &mut Object| match RestoreOrder::find_active(volume) {
-            None => Err(refusal("the claim is not being restored")),
-            Some(order) if order.phase == RestorePhase::Replacing => Err(refusal(
-                "the claim's data is being replaced already: the earlier data is kept on its node",
-            )),
-            Some(order) if !order.can_go_back() => Err(refusal(
-                "the claim may have no data to go back to: restore another backup, or delete the claim",
-            )),
-            // Whoever waits for the restore must not take its end for a success.
-            Some(order) => {
-                let error = "the restore was canceled".to_owned();
-                RestoreOrder { phase: RestorePhase::Failed, error, ..order }.set(volume);
+        check_takes_requests(self.master)?;
+        let ask = |volume: &mut Object| match VolumeOperation::from_volume(volume) {
+            Some(operation) if !operation.allows_backup() => Err(refusal(operation.describe_obstacle())),
+            _ => {
+                request_backup(volume);
                 Ok(())
             }
         };
-        self.edit_volume(&name.namespace, &name.claim, cancel).await
+        self.edit_volume(&name.namespace, &name.claim, ask).await?;
+        self.describe_claim(&name.namespace, &name.claim)
     }
 
-    async fn authorize(
+    /// For an administrator. A claim that is busy with something else gets its backup afterwards.
+    pub(super) async fn start_all(self) -> Result<(), ApiError> {
+        self.master.node.barrier().await.map_err(api_error)?;
+        check_takes_requests(self.master)?;
+        let claims = BoundClaim::list(&self.master.node.state());
+        for bound in claims.iter().filter(|bound| bound.is_backed_up()) {
+            let ask = |volume: &mut Object| {
+                request_backup(volume);
+                Ok(())
+            };
+            self.edit_volume(bound.claim.namespace(), bound.claim.name(), ask).await?;
+        }
+        UpkeepRecord::edit(&self.master.node, None, |record| record.objects_requests += 1).await
+    }
+
+    pub(super) fn describe_claim(&self, namespace: &str, claim: &str) -> Result<ClaimBackupState, ApiError> {
+        let mut state = describe(&self.find_volume(namespace, claim)?);
+        if let Err(refused) = check_takes_requests(self.master) {
+            state.is_backup_requested = false;
+            state.backup_error = refused.message;
+        }
+        Ok(state)
+    }
+
+    pub(super) async fn authorize(
         &self,
         verb: &str,
         resource: &str,
@@ -145,19 +97,19 @@ impl UserRequest<'_> {
     }
 
     /// `None` for a user who sees the claims of all namespaces, and so also the backups of earlier ones.
-    fn find_visible_uid(&self, namespace: &str) -> Option<String> {
+    pub(super) fn find_visible_uid(&self, namespace: &str) -> Option<String> {
         let state = self.master.node.state();
         let everywhere = AccessRequest::new("list", "", CLAIMS.plural, "", "");
         let sees_all = self.master.api.authorizer().allows_by_role(&state, &self.context.user, &everywhere);
         (!sees_all).then(|| find_namespace_uid(&state, namespace))
     }
 
-    async fn list_all(&self) -> Result<Vec<VolumeBackup>, ApiError> {
-        let target = BackupTarget::load(self.master).map_err(refusal)?;
-        self.master.backup_catalog.list(&target).await.map_err(refusal)
+    pub(super) async fn list_all(&self) -> Result<TargetBackups, ApiError> {
+        let target = BackupTarget::load(self.master).map_err(refusal)?.for_user();
+        TargetBackups::list(self.master, &target).await.map_err(refusal)
     }
 
-    fn find_volume(&self, namespace: &str, claim: &str) -> Result<Object, ApiError> {
+    pub(super) fn find_volume(&self, namespace: &str, claim: &str) -> Result<Object, ApiError> {
         let bound = BoundClaim::find(&self.master.node.state(), namespace, claim);
         let volume = bound
             .ok_or_else(|| refusal(format!("claim {claim:?} does not exist, or has no volume yet")))?
@@ -168,35 +120,13 @@ impl UserRequest<'_> {
         Ok(volume)
     }
 
-    fn check_new_node(&self, volume: &Object, node: &str) -> Result<(), ApiError> {
-        let state = self.master.node.state();
-        let is_ready =
-            |name: &str| find_node(&state, name).is_some_and(|node| condition::is_true(&node, "Ready"));
-        let stored = ReplicatedVolume::from_volume(volume);
-        let with_data =
-            stored.as_ref().map_or_else(|| Vec::from_iter(folder_node(volume)), list_current_nodes);
-        if let Some(current) = with_data.into_iter().find(|name| is_ready(name)) {
-            return Err(refusal(format!(
-                "node: the claim's node {current} is ready: restore it there, and then move it"
-            )));
-        }
-        if !is_ready(node) {
-            return Err(refusal(format!("node: {node:?} does not exist, or is not ready")));
-        }
-        let support = find_node(&state, node).as_ref().map(ReplicationSupport::from_node).unwrap_or_default();
-        if let (Some(_), Some(cure)) = (stored, support.cure()) {
-            return Err(refusal(format!("node: {node} cannot have replicated volumes: {cure}")));
-        }
-        Ok(())
-    }
-
     /// In the masters' own name: a tenant has no right to volumes.
-    async fn edit_volume(
+    pub(super) async fn edit_volume(
         &self,
         namespace: &str,
         claim: &str,
         change: impl Fn(&mut Object) -> Result<(), ApiError>,
-    ) -> Result<ClaimBackupState, ApiError> {
+    ) -> Result<(), ApiError> {
         let mut attempts = 1;
         loop {
             let mut volume = self.find_volume(namespace, claim)?;
@@ -204,23 +134,17 @@ impl UserRequest<'_> {
             let target = Target::from_object(&volume)?;
             match self.master.api.update(&RequestContext::internal(COMPONENT), &target, volume).await {
                 Err(error) if error.reason == Reason::Conflict && attempts < MAX_ATTEMPTS => attempts += 1,
-                outcome => return Ok(describe(&outcome?)),
+                outcome => return outcome.map(drop),
             }
             self.master.node.barrier().await.map_err(api_error)?;
         }
     }
 }
 
-fn list_current_nodes(stored: &ReplicatedVolume) -> Vec<&str> {
-    let current = CopySide::BOTH.into_iter().filter(|side| stored.record.is_current(*side));
-    current.map(|side| stored.member(side).node.as_str()).collect()
-}
-
-fn check_not_moving(volume: &Object) -> Result<(), ApiError> {
-    match volume.annotation(MOVE_TO) {
-        Some(node) => Err(refusal(format!("the claim is moving to node {node}: wait for that"))),
-        None => Ok(()),
-    }
+fn request_backup(volume: &mut Object) {
+    let mut status = BackupStatus::from_volume(volume);
+    status.requests += 1;
+    status.set(volume);
 }
 
 fn describe(volume: &Object) -> ClaimBackupState {

@@ -16,9 +16,8 @@ use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 use xebec_volume_records::local_disk::{FolderContent, is_local_disk};
+use xebec_volume_records::operation::VolumeOperation;
 use xebec_volume_records::replicated::is_replicated;
-use xebec_volume_records::volume_move::{MOVE_TO, closed_for};
-use xebec_volume_records::volume_restore::RestoreOrder;
 
 use super::records::VolumeLabel;
 use super::request::VolumeRequest;
@@ -123,11 +122,9 @@ impl ExternalVolumes {
         if current.uid() != volume.uid() {
             return Err(VolumeError::Replaced(volume.name().to_owned()));
         }
-        if let Some(node) = closed_for(&current) {
-            return Err(VolumeError::Moving { volume: volume.name().to_owned(), node: node.to_owned() });
-        }
-        if RestoreOrder::find_active(&current).is_some_and(|order| order.closes_volume()) {
-            return Err(VolumeError::BeingRestored(volume.name().to_owned()));
+        if let Some(operation) = VolumeOperation::from_volume(&current).filter(VolumeOperation::closes_volume)
+        {
+            return Err(describe_closure(volume.name(), operation));
         }
         if self.holds.find_access(volume.uid()) == Some(HoldAccess::Exclusive) {
             return Err(VolumeError::BeingImported(volume.name().to_owned()));
@@ -151,8 +148,10 @@ impl ExternalVolumes {
         if access == HoldAccess::Exclusive && self.is_in_use(&folder)? {
             return Err(VolumeError::InUse(name.to_owned()));
         }
-        if let Some(node) = volume.annotation(MOVE_TO) {
-            return Err(VolumeError::Moving { volume: name.to_owned(), node: node.to_owned() });
+        if let Some(operation @ VolumeOperation::Move { .. }) = VolumeOperation::from_volume(&volume)
+            && !(access == HoldAccess::Shared && operation.allows_backup())
+        {
+            return Err(describe_closure(name, operation));
         }
         let permit = self.holds.limit.try_take(claim_ref::NAMESPACE.get(&volume), 1)?;
         let uid = format!("hold-{:016x}", rand::random::<u64>());
@@ -182,7 +181,7 @@ impl ExternalVolumes {
         Ok(hold)
     }
 
-    /// A move would stop the pods, and then wait for the hold. No new one begins once the move is asked for.
+    /// A move would stop the pods, and then wait for the hold. No new one begins while a move copies.
     pub(crate) async fn check_not_held(&self, volume: &Object) -> Result<(), VolumeError> {
         let _turn = self.turns.acquire(volume.uid()).await;
         match self.holds.find_access(volume.uid()) {
@@ -259,5 +258,16 @@ impl ExternalVolumes {
 
     fn is_in_use(&self, folder: &Path) -> Result<bool, VolumeError> {
         Ok(self.records.list()?.iter().any(|record| record.uses_folder(folder)))
+    }
+}
+
+fn describe_closure(volume: &str, operation: VolumeOperation) -> VolumeError {
+    match operation {
+        VolumeOperation::Move { target, .. } => {
+            VolumeError::Moving { volume: volume.to_owned(), node: target }
+        }
+        VolumeOperation::Restore(_) | VolumeOperation::Unreadable => {
+            VolumeError::BeingRestored(volume.to_owned())
+        }
     }
 }
