@@ -92,7 +92,7 @@ impl TreeEntry {
 }
 
 /// Fails for a folder that is too deep for a copy.
-pub fn check_depth(depth: usize) -> io::Result<()> {
+pub(crate) fn check_depth(depth: usize) -> io::Result<()> {
     if depth > MAX_DEPTH {
         return Err(io::Error::other(format!("the volume has more than {MAX_DEPTH} levels of folders")));
     }

@@ -32,7 +32,7 @@ mod walk;
 pub use self::acl::{ACL_KINDS, AclError, AclKind, parse_acl};
 pub use self::archive::{OnChange, write_archive};
 pub use self::attributes::read as read_attributes;
-pub use self::entry::{TreeEntry, at, check_depth};
+pub use self::entry::{TreeEntry, at};
 pub use self::receiver::TreeReceiver;
 pub use self::sender::{FileCopy, FileVersion, PassStart, TreeCopy, TreeSender};
 pub use self::walk::{TreeWalk, WalkOrder, WalkStep, remove_tree, visit_tree};

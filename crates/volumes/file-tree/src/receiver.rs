@@ -120,6 +120,19 @@ impl TreeReceiver {
         Ok(())
     }
 
+    /// Cuts the open file off after what `measure` finds to be right in it, and returns that length.
+    ///
+    /// # Errors
+    /// If the disk fails, or no file is open.
+    pub fn keep_start(&mut self, measure: impl FnOnce(&File) -> u64) -> io::Result<u64> {
+        let file = self.file()?;
+        if file.entry.metadata.len() == 0 {
+            return Ok(0);
+        }
+        let kept_bytes = measure(&file.entry.open_content(File::options().read(true))?);
+        file.content.set_len(kept_bytes).map(|()| kept_bytes)
+    }
+
     /// Drops the further names of files, and returns the root of the copy.
     ///
     /// # Errors
@@ -191,6 +204,7 @@ impl TreeReceiver {
     fn remove(&self, name: &OsStr) -> io::Result<()> {
         match rustix::fs::unlinkat(&self.folder()?.handle, name, AtFlags::empty()) {
             Err(Errno::ISDIR) => remove_tree(&self.folder()?.path().join(name)),
+            Err(Errno::NOENT) => Ok(()),
             removed => Ok(removed?),
         }
     }

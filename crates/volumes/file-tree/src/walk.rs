@@ -84,7 +84,10 @@ impl TreeWalk {
     }
 
     /// Like [`Self::enter`], but refuses a folder that is too deep for a copy.
-    pub(crate) fn enter_for_copy(&mut self, folder: TreeEntry) -> io::Result<()> {
+    ///
+    /// # Errors
+    /// It names the folder.
+    pub fn enter_for_copy(&mut self, folder: TreeEntry) -> io::Result<()> {
         let advise = |error| io::Error::other(format!("{error}: remove the deeper ones"));
         check_depth(self.folders.len()).map_err(advise).map_err(at(&self.path))?;
         self.enter(folder);

@@ -11,7 +11,7 @@ use xebec_node_rpc::v1::from_worker::Message;
 use xebec_node_rpc::v1::{JobResult, JobStep, StepOutcome, StorageCall, ToWorker, to_worker};
 
 use crate::storage::RepositoryStorage;
-use crate::worker_channel::{MAX_OPEN_CALLS, WorkerChannel};
+use crate::worker_channel::{ENDED_EARLY, MAX_OPEN_CALLS, WorkerChannel};
 
 /// A worker reports every second, and so does its agent.
 const MAX_SILENCE: Duration = Duration::from_secs(120);
@@ -68,13 +68,14 @@ impl RunningJob {
                 message = self.worker.messages.next(), if has_room => message,
                 () = sleep(MAX_SILENCE), if has_room => bail!("the worker has been silent for {MAX_SILENCE:?}"),
             };
-            match message.context("the worker process has ended early")??.message {
+            match message.context(ENDED_EARLY)??.message {
                 None => {}
                 Some(Message::Call(call)) => self.begin_call(call),
                 Some(Message::DoneBytes(bytes)) => return self.note_progress(bytes),
                 Some(Message::Step(step)) => return Ok(JobEvent::Step(step.try_into().unwrap_or_default())),
                 Some(Message::Result(result)) => return Ok(JobEvent::Done(result)),
                 Some(Message::Failure(cause)) => bail!(cause),
+                Some(Message::Answer(_)) => bail!("the worker answers a call that nobody has made"),
             }
         }
     }

@@ -7,8 +7,6 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use ring::digest::{SHA256, digest};
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use xebec_cluster_backup::BackupLocation;
 use xebec_node_rpc::v1::storage_call::Action;
@@ -16,8 +14,9 @@ use xebec_node_rpc::v1::{RepositoryFileKind as FileKind, StorageAnswer, StorageC
 
 use crate::worker_channel::MAX_MESSAGE_BYTES;
 
-/// A change that has passed the fence is given up after this long.
+/// An attempt at a change that has passed the fence is given up after this long.
 pub const FENCED_TIME: Duration = Duration::from_secs(15);
+const MAX_FENCED_ATTEMPTS: u32 = 20;
 /// The answer fits into a message.
 const MAX_READ_BYTES: u64 = MAX_MESSAGE_BYTES as u64 - 1024;
 const CONFIG: &str = "config";
@@ -29,7 +28,7 @@ pub type StorageFence = Arc<dyn Fn() -> BoxFuture<'static, Result<()>> + Send + 
 /// What a worker may do.
 #[derive(Clone)]
 pub enum StorageAccess {
-    /// Read all but the keys, with which it could guess at the passphrase.
+    /// Read all but the keys.
     Read,
     /// Also add packs and indexes.
     Append,
@@ -93,7 +92,7 @@ impl RepositoryStorage {
                 let length = u64::from(range.length).min(MAX_READ_BYTES);
                 file.read(start..start + length).await.map(|content| answer.content = content)
             }
-            Action::Write(content) => self.write(kind, &call.id, &file, content).await,
+            Action::Write(content) => self.write(kind, &file, content).await,
             Action::Remove(_) => self.remove(kind, &file).await,
             Action::List(_) => unreachable!("it was answered above"),
         };
@@ -121,7 +120,7 @@ impl RepositoryStorage {
         Ok(sizes.collect())
     }
 
-    async fn write(&self, kind: FileKind, id: &str, file: &BackupLocation, content: Bytes) -> Result<()> {
+    async fn write(&self, kind: FileKind, file: &BackupLocation, content: Bytes) -> Result<()> {
         let fence = match (&self.access, kind) {
             (StorageAccess::Open, FileKind::Config) => {
                 ensure!(file.read(0..1).await?.is_none(), "the repository has just been created: try again");
@@ -132,19 +131,15 @@ impl RepositoryStorage {
             (StorageAccess::Lead(fence), FileKind::Snapshot) => Some(fence),
             _ => bail!("the worker may not write this file"),
         };
-        // So a file is only ever replaced by itself.
-        let hashed = content.clone();
-        let hash = spawn_blocking(move || hex::encode(digest(&SHA256, &hashed))).await?;
-        ensure!(hash == id, "a file from the worker does not have the hash of its name");
         let Some(fence) = fence else { return file.write(content).await };
         self.check_exists().await?;
-        behind_fence(fence, file.write(content)).await
+        behind_fence(fence, || file.write(content.clone())).await
     }
 
     async fn remove(&self, kind: FileKind, file: &BackupLocation) -> Result<()> {
         match (&self.access, kind) {
             (StorageAccess::Lead(fence), FileKind::Pack | FileKind::Index | FileKind::Snapshot) => {
-                behind_fence(fence, file.remove()).await
+                behind_fence(fence, || file.remove()).await
             }
             _ => bail!("the worker may not remove this file"),
         }
@@ -162,14 +157,24 @@ impl RepositoryStorage {
     }
 }
 
-async fn behind_fence(fence: &StorageFence, change: impl Future<Output = Result<()>>) -> Result<()> {
-    let fenced = async {
-        fence().await?;
-        Box::pin(change).await
-    };
-    timeout(FENCED_TIME, fenced)
-        .await
-        .with_context(|| format!("a change has taken more than {FENCED_TIME:?}"))?
+/// A busy target may take minutes. So an attempt that is given up is repeated, behind the fence again.
+async fn behind_fence<F: Future<Output = Result<()>>>(
+    fence: &StorageFence,
+    change: impl Fn() -> F,
+) -> Result<()> {
+    for _ in 0..MAX_FENCED_ATTEMPTS {
+        let fenced = async {
+            fence().await?;
+            Box::pin(change()).await
+        };
+        if let Ok(outcome) = timeout(FENCED_TIME, fenced).await {
+            return outcome;
+        }
+    }
+    bail!(
+        "the target has not taken a change within {} minutes",
+        (FENCED_TIME * MAX_FENCED_ATTEMPTS).as_secs() / 60
+    )
 }
 
 fn folder_name(kind: FileKind) -> Option<&'static str> {

@@ -1,9 +1,11 @@
 //! Jobs on a repository in a folder, with the worker on a thread. restic and rsync judge the results.
 
 mod damage;
+mod gateway;
 mod opening;
 mod pruning;
 mod released_repository;
+mod resumption;
 mod shapes;
 
 use std::collections::HashSet;
@@ -14,6 +16,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use aes256ctr_poly1305aes::aead::Aead as _;
@@ -39,9 +42,11 @@ use xebec_tests::random_tree::{assert_equal_trees, change_many};
 use xebec_tests::skips::root_or_skip;
 use xebec_tests::waiting::eventually;
 
-use crate::{JobEvent, RepositoryStorage, RunningJob, StorageAccess, WorkerChannel};
+use crate::{JobEvent, NodeJob, RepositoryStorage, RunningJob, StorageAccess, WorkerChannel};
 
 const PASSPHRASE: &str = "three masts";
+
+type WorkerThread = JoinHandle<Result<()>>;
 
 struct TestRepository {
     folder: TempDir,
@@ -59,6 +64,19 @@ fn leading(is_leader: bool) -> StorageAccess {
             Ok(())
         })
     }))
+}
+
+fn spawn_worker(job: WorkerJob) -> WorkerChannel {
+    spawn_worker_thread(job).0
+}
+
+fn spawn_worker_thread(job: WorkerJob) -> (WorkerChannel, WorkerThread) {
+    let (near, far) = UnixStream::pair().expect("a pair of sockets");
+    let input = far.try_clone().expect("cloned");
+    let thread = thread::spawn(move || crate::worker::serve(input, far, || ()));
+    near.set_nonblocking(true).expect("set");
+    let (output, input) = tokio::net::UnixStream::from_std(near).expect("registered").into_split();
+    (WorkerChannel::over_pipes(job, input, output), thread)
 }
 
 impl TestRepository {
@@ -129,14 +147,17 @@ impl TestRepository {
     }
 
     fn start_worker(&self, task: Task, scratch: &Path) -> WorkerChannel {
-        let scratch = scratch.display().to_string();
-        let job = WorkerJob { key: Some(self.key.clone()), scratch, min_free_bytes: 0, task: Some(task) };
-        let (near, far) = UnixStream::pair().expect("a pair of sockets");
-        let input = far.try_clone().expect("cloned");
-        std::thread::spawn(move || crate::worker::serve(input, far, || ()));
-        near.set_nonblocking(true).expect("set");
-        let (output, input) = tokio::net::UnixStream::from_std(near).expect("registered").into_split();
-        WorkerChannel::over_pipes(job, input, output)
+        self.start_worker_with_threads(task, scratch).0
+    }
+
+    fn start_worker_with_threads(&self, task: Task, scratch: &Path) -> (WorkerChannel, Vec<WorkerThread>) {
+        let Ok(NodeJob { on_node, gateway }) = NodeJob::new(self.key.clone(), task.clone()) else {
+            let job = WorkerJob { key: Some(self.key.clone()), task: Some(task), ..WorkerJob::default() };
+            return (spawn_worker(job), Vec::new());
+        };
+        let (node, thread) =
+            spawn_worker_thread(WorkerJob { scratch: scratch.display().to_string(), ..on_node });
+        (NodeJob::connect(node, spawn_worker(gateway)), vec![thread])
     }
 
     async fn run(&self, task: Task, access: StorageAccess) -> Result<JobResult> {
@@ -369,14 +390,13 @@ async fn a_backup_says_what_has_failed_and_pruning_keeps_the_others_whole() {
 }
 
 #[tokio::test]
-async fn a_node_only_adds_files_that_have_the_hash_of_their_name() {
+async fn the_gateway_of_a_backup_only_adds_packs_and_indexes() {
     use RepositoryFileKind::{Config, Key, Pack, Snapshot};
     const ABC: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
     let repository = TestRepository { folder: new_folder(), key: RepositoryKey::default() };
     let storage = repository.storage(StorageAccess::Append);
     for (kind, id, action, is_allowed) in [
         (Pack, ABC, Action::Write("abc".into()), true),
-        (Pack, ABC, Action::Write("other".into()), false),
         (Pack, ABC, Action::Remove(true), false),
         (Pack, "../config", Action::Read(Default::default()), false),
         (Snapshot, ABC, Action::Write("abc".into()), false),

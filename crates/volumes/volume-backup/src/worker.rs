@@ -6,7 +6,7 @@ mod backend;
 mod backup;
 mod backup_reader;
 mod format;
-mod index_view;
+mod gateway;
 mod instant;
 mod measurement;
 mod nodes;
@@ -21,7 +21,6 @@ mod tree_pass;
 mod tree_survey;
 mod upkeep;
 mod upload;
-mod volume_walk;
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -79,14 +78,14 @@ pub(crate) fn serve(
             let _ = reporter.report_progress();
         }
     });
-    let outcome = catch_unwind(AssertUnwindSafe(|| run_job(&parent, job)));
+    let outcome = without_panic(|| run_job(&parent, job));
     drop(running);
-    parent.send(
-        match outcome.unwrap_or_else(|_| Err(anyhow!("the worker has panicked: report its log as a bug"))) {
-            Ok(result) => Message::Result(result),
-            Err(error) => Message::Failure(format!("{error:#}")),
-        },
-    )
+    parent.send(outcome.map_or_else(|error| Message::Failure(format!("{error:#}")), Message::Result))
+}
+
+fn without_panic<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
+    catch_unwind(AssertUnwindSafe(work))
+        .unwrap_or_else(|_| Err(anyhow!("the worker has panicked: report its log as a bug")))
 }
 
 fn run_job(parent: &Arc<ParentLink>, job: WorkerJob) -> Result<JobResult> {
@@ -101,6 +100,7 @@ fn run_job(parent: &Arc<ParentLink>, job: WorkerJob) -> Result<JobResult> {
         Task::Measure(task) => {
             result.room = Some(measurement::measure(&repository, &task.backup.unwrap_or_default())?)
         }
+        Task::Gateway(task) => return gateway::run(parent, &repository, task),
         Task::Publish(task) => result.backups = repository.publish(task.backups)?,
         Task::Prune(task) => {
             repository.remove_snapshots(&task.expired_ids)?;

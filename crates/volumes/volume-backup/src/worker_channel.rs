@@ -18,7 +18,8 @@ pub const MAX_MESSAGE_BYTES: usize = 128 << 20;
 /// A worker waits for an answer before it makes more calls.
 pub(crate) const MAX_OPEN_CALLS: usize = 4;
 /// All that a worker waits for fits, so no sender is held up.
-const QUEUED_MESSAGES: usize = MAX_OPEN_CALLS + 2;
+pub(crate) const QUEUED_MESSAGES: usize = MAX_OPEN_CALLS + 2;
+pub(crate) const ENDED_EARLY: &str = "the worker process has ended early";
 
 /// The way to a worker. Dropping it ends the worker.
 pub struct WorkerChannel {

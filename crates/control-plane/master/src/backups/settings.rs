@@ -49,10 +49,11 @@ fn default_read_back_days() -> u32 {
     DEFAULT_READ_BACK_DAYS
 }
 
+/// No node gets any of them.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct BackupKeys {
-    /// Of the objects and of the repository. No node gets it.
+    /// Of the objects and of the repository.
     pub(crate) passphrase: String,
     /// Of the repository alone.
     pub(crate) master_key: String,

@@ -13,7 +13,7 @@ use xebec_node_rpc::v1::folders_client::FoldersClient;
 use xebec_node_rpc::v1::worker_job::Task;
 use xebec_node_rpc::v1::{JobResult, RepositoryKey, WorkerJob};
 use xebec_volume_backup::{
-    MAX_MESSAGE_BYTES, RepositoryStorage, RunningJob, StorageAccess, StorageFence, WorkerChannel,
+    MAX_MESSAGE_BYTES, NodeJob, RepositoryStorage, RunningJob, StorageAccess, StorageFence, WorkerChannel,
 };
 
 use super::settings::{BackupKeys, BackupSettings};
@@ -56,7 +56,8 @@ impl BackupTarget {
 
     /// Has a worker of this master do a job.
     pub(crate) async fn run_here(&self, task: Task, access: StorageAccess) -> Result<JobResult> {
-        RunningJob::new(WorkerChannel::spawn(self.job(task))?, self.storage(access)).finish().await
+        let job = WorkerJob { key: Some(self.key()), task: Some(task), ..WorkerJob::default() };
+        RunningJob::new(WorkerChannel::spawn(job)?, self.storage(access)).finish().await
     }
 
     pub(crate) async fn start_on_node(
@@ -68,12 +69,14 @@ impl BackupTarget {
     ) -> Result<RunningJob> {
         let channel = master.api.outbound().node_channel(node).await?;
         let mut folders = FoldersClient::new(channel).max_decoding_message_size(MAX_MESSAGE_BYTES);
-        let (sender, queued) = WorkerChannel::queue(self.job(task));
+        let job = NodeJob::new(self.key(), task)?;
+        let (sender, queued) = WorkerChannel::queue(job.on_node);
         let messages =
             folders.run_job(ReceiverStream::new(queued)).await.map_err(|it| node_error(node, &it))?;
         let node = node.to_owned();
         let messages = messages.into_inner().map_err(move |status| node_error(&node, &status)).boxed();
-        Ok(RunningJob::new(WorkerChannel { sender, messages }, self.storage(access)))
+        let worker = NodeJob::connect(WorkerChannel { sender, messages }, WorkerChannel::spawn(job.gateway)?);
+        Ok(RunningJob::new(worker, self.storage(access)))
     }
 
     /// Fails unless a majority confirms this master's term, and no other cluster has taken the target.
@@ -94,12 +97,8 @@ impl BackupTarget {
         StorageAccess::Lead(self.leader_fence(master, term))
     }
 
-    fn job(&self, task: Task) -> WorkerJob {
-        let key = RepositoryKey {
-            repository_id: self.repository_id.clone(),
-            master_key: self.keys.master_key.clone(),
-        };
-        WorkerJob { key: Some(key), task: Some(task), ..WorkerJob::default() }
+    fn key(&self) -> RepositoryKey {
+        RepositoryKey { repository_id: self.repository_id.clone(), master_key: self.keys.master_key.clone() }
     }
 }
 

@@ -9,8 +9,8 @@ use std::time::Duration;
 use anyhow::ensure;
 use rustic_core::jiff::Timestamp;
 use tempfile::TempDir;
-use xebec_node_rpc::v1::CheckTask;
 use xebec_node_rpc::v1::worker_job::Task;
+use xebec_node_rpc::v1::{CheckTask, JobStep};
 use xebec_rpc::v1::VolumeBackup;
 use xebec_tests::waiting::eventually;
 
@@ -200,15 +200,19 @@ async fn a_backup_of_unchanged_files_stores_again_what_the_target_has_lost() {
 }
 
 #[tokio::test]
-async fn a_backup_that_loses_a_pack_before_its_end_gets_no_snapshot() {
+async fn a_backup_that_loses_a_pack_before_its_end_fails() {
     let repository = TestRepository::create_quickly().await;
     let volume = new_folder();
     write_noise(&volume.path().join("table"), 1, 20_000);
-    let uploaded = repository.upload(volume.path(), None, 0, |_| "").await.expect("uploaded");
-    lose(&repository.packs()[0]);
-    let error = repository.publish(uploaded).await.expect_err("it cannot be restored");
+    let lose_at_end = |step| {
+        if step == JobStep::RunPostHooks {
+            lose(&repository.packs()[0]);
+        }
+        ""
+    };
+    let error =
+        repository.upload(volume.path(), None, 0, lose_at_end).await.expect_err("it cannot be restored");
     assert!(error.to_string().contains("has lost or altered a part of the new backup"), "{error:#}");
-    assert!(repository.files("snapshots").is_empty());
 }
 
 #[tokio::test]

@@ -35,7 +35,7 @@ async fn nested_folders_are_restored_or_named_with_their_limit() {
     // The removal of the standard library recurses.
     expect_success(Command::new("rm").arg("-r").arg(deeper.path().join("d")));
     let error = outcome.expect_err("it is too deep").to_string();
-    assert!(error.starts_with(r#""d/d/d/d/...": "#) && error.contains("256 levels"), "{error}");
+    assert!(error.starts_with("\"d/d/d/d/") && error.contains("256 levels"), "{error}");
 }
 
 #[tokio::test]

@@ -54,7 +54,7 @@ impl MasterBackend {
     pub(super) fn publish_snapshot(&self) -> Result<Id> {
         let id = lock(&self.drafts).newest;
         let content = lock(&self.drafts).by_id.get(&id).cloned().context("no snapshot was saved")?;
-        self.call(FileType::Snapshot, &id, Action::Write(content))?;
+        self.write(FileType::Snapshot, &id, content)?;
         Ok(id)
     }
 
@@ -83,6 +83,10 @@ impl MasterBackend {
         Ok(self
             .read(FileType::Pack, pack, offset, length)?
             .filter(|content| content.len() == length as usize))
+    }
+
+    pub(super) fn write(&self, file_type: FileType, id: &Id, content: Bytes) -> Result<()> {
+        self.call(file_type, id, Action::Write(content)).map(drop)
     }
 
     /// Any other call that fails ends the job, because rustic passes over some errors.
@@ -160,7 +164,7 @@ impl WriteBackend for MasterBackend {
             return self.try_write(file_type, id, content).map_err(to_rustic);
         }
         if file_type != FileType::Snapshot {
-            return self.call(file_type, id, Action::Write(content)).map(drop).map_err(to_rustic);
+            return self.write(file_type, id, content).map_err(to_rustic);
         }
         let mut drafts = lock(&self.drafts);
         drafts.by_id.insert(*id, content);
@@ -202,6 +206,6 @@ fn expect_found(file_type: FileType, id: &Id, read: Result<Option<Bytes>>) -> Ru
     read.and_then(|content| content.with_context(lost)).map_err(to_rustic)
 }
 
-pub(super) fn to_rustic(error: anyhow::Error) -> Box<RusticError> {
+fn to_rustic(error: anyhow::Error) -> Box<RusticError> {
     RusticError::new(ErrorKind::Backend, format!("{error:#}"))
 }

@@ -13,13 +13,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, anyhow, ensure};
-use rustic_core::Id;
+use anyhow::{Context as _, Result, anyhow};
 use rustic_core::repofile::SnapshotFile;
 use xebec_node_rpc::v1::{BackupSource, BackupTask, JobResult, JobStep};
 use xebec_rpc::v1::VolumeBackup;
 
-use super::index_view::IndexView;
 use super::instant::VolumeInstant;
 use super::parent_link::ParentLink;
 use super::repository::{PlainError as _, RepositoryAccess};
@@ -46,7 +44,6 @@ struct VolumeUpload {
 struct BackupJob<'a> {
     parent: &'a Arc<ParentLink>,
     repository: &'a RepositoryAccess,
-    view: Arc<IndexView>,
     scratch: &'a ScratchFolder,
     volumes: Vec<VolumeUpload>,
     pause: Duration,
@@ -59,8 +56,7 @@ pub(super) fn run(
     task: BackupTask,
 ) -> Result<JobResult> {
     let volumes = task.sources.into_iter().map(VolumeUpload::new).collect();
-    let view = IndexView::load(repository.open_store()?)?;
-    let mut job = BackupJob { parent, repository, view, scratch, volumes, pause: Duration::ZERO };
+    let mut job = BackupJob { parent, repository, scratch, volumes, pause: Duration::ZERO };
     let may_pause = task.pause_limit_millis > 0;
     if may_pause {
         job.upload_until_short()?;
@@ -73,7 +69,7 @@ pub(super) fn run(
     }
     let post_hooks = parent.take_step(JobStep::RunPostHooks);
     for (volume, instant) in job.volumes.iter_mut().zip(instants.iter().flatten()) {
-        volume.upload_instant(parent, repository, &job.view, instant)?;
+        volume.upload_instant(parent, repository, instant)?;
     }
     let describe =
         |error: Option<&anyhow::Error>| error.map(|error| format!("{error:#}")).unwrap_or_default();
@@ -114,7 +110,7 @@ impl<'a> BackupJob<'a> {
     fn upload_as_they_change(&mut self) -> Result<()> {
         self.volumes
             .iter_mut()
-            .try_for_each(|volume| volume.upload_as_it_changes(self.parent, self.repository, &self.view))
+            .try_for_each(|volume| volume.upload_as_it_changes(self.parent, self.repository))
     }
 
     fn capture_instant(&mut self) -> Result<Vec<VolumeInstant<'a>>> {
@@ -179,33 +175,11 @@ impl VolumeUpload {
         &mut self,
         parent: &Arc<ParentLink>,
         repository: &RepositoryAccess,
-        view: &Arc<IndexView>,
     ) -> Result<()> {
-        let is_first = self.snapshot.is_none();
-        let mut root = self.upload_files(parent, repository, view, &self.earlier_id())?;
-        // rustic takes over an unchanged folder from the parent even if its list is lost.
-        if is_first && !view.has_whole_tree(root)? {
-            root = self.upload_files(parent, repository, view, "")?;
-            ensure!(
-                view.has_whole_tree(root)?,
-                "the target does not give back what the backup has stored: check it with `xctl backups prune`"
-            );
-        }
-        Ok(())
-    }
-
-    /// Returns the tree of the new snapshot.
-    fn upload_files(
-        &mut self,
-        parent: &Arc<ParentLink>,
-        repository: &RepositoryAccess,
-        view: &Arc<IndexView>,
-        earlier_id: &str,
-    ) -> Result<Id> {
         let secret = repository.secret();
-        let repository = repository.open_for_upload(view)?;
+        let repository = repository.open_for_upload()?;
         let root = record::root_path(&self.backup);
-        let snapshot = upload(&repository, parent, &root, earlier_id, |sink| {
+        let snapshot = upload(&repository, parent, &root, &self.earlier_id(), |sink| {
             self.versions = tree_pass::add_volume(
                 Path::new(&self.source.folder),
                 OsStr::new(&self.backup.claim),
@@ -214,22 +188,20 @@ impl VolumeUpload {
             )?;
             Ok(())
         })?;
-        let tree = *snapshot.tree;
         self.keep(snapshot);
-        Ok(tree)
+        Ok(())
     }
 
     fn upload_instant(
         &mut self,
         parent: &Arc<ParentLink>,
         repository: &RepositoryAccess,
-        view: &Arc<IndexView>,
         instant: &VolumeInstant<'_>,
     ) -> Result<()> {
         if !instant.differs_from_snapshot() {
             return Ok(());
         }
-        let repository = repository.open_for_upload(view)?;
+        let repository = repository.open_for_upload()?;
         let root = record::root_path(&self.backup);
         let earlier = self.snapshot.as_ref().context("an instant follows an upload")?;
         let saved_root = repository.node_from_path(earlier.tree, &root).plain()?;

@@ -1,11 +1,9 @@
-//! Reads the folders and chunks of one backup, from any pack that still has them.
-//!
-//! It needs no index file, and follows a blob that a pruning or a check moves meanwhile.
+//! Reads the folders and chunks of one backup, and follows a blob that a pruning or a check moves meanwhile.
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use bytes::Bytes;
+use rustic_core::Id;
 use rustic_core::repofile::{BlobType, Node, Tree};
-use rustic_core::{FileType, Id};
 use xebec_rpc::v1::VolumeBackup;
 
 use super::format::PackedBlob;
@@ -13,7 +11,7 @@ use super::pack_index::PackIndex;
 use super::repository::PlainError as _;
 use super::store::{RepositoryStore, map_at_once};
 
-const DAMAGED: &str =
+pub(super) const DAMAGED: &str =
     "the backup is damaged, since the target has lost or altered a part of it: restore another one";
 
 pub(super) struct BackupReader {
@@ -24,12 +22,8 @@ pub(super) struct BackupReader {
 impl BackupReader {
     /// Also returns the backup's root folder.
     pub(super) fn open(store: RepositoryStore, backup: &VolumeBackup) -> Result<(Self, Node)> {
-        let id: Id = backup.id.parse().plain()?;
-        let snapshot = store.backend.read(FileType::Snapshot, &id, 0, u32::MAX)?;
-        let snapshot = snapshot.context("the target no longer has the backup: restore another one")?;
-        let top = store.find_root(&id, &snapshot).context(DAMAGED)?;
         let mut reader = Self { index: PackIndex::load(&store)?, store };
-        let mut folder = Node { subtree: Some(top.into()), ..Node::default() };
+        let mut folder = Node { subtree: Some(backup.tree_id.parse().plain()?), ..Node::default() };
         for name in [&backup.namespace, &backup.claim] {
             let child = reader.list(&folder)?.into_iter().find(|node| node.name == *name);
             folder = child.with_context(|| format!("the backup has no folder {name:?}"))?;
@@ -56,12 +50,7 @@ impl BackupReader {
         // Two indexes would take twice the memory.
         self.index = PackIndex::default();
         self.index = PackIndex::load(&self.store)?;
-        self.index.read_headers(&self.store)?;
-        if let Some(blobs) = self.try_read(kind, ids)? {
-            return Ok(blobs);
-        }
-        self.store.prove_ranges()?;
-        bail!(DAMAGED)
+        self.try_read(kind, ids)?.context(DAMAGED)
     }
 
     fn try_read(&self, kind: BlobType, ids: &[Id]) -> Result<Option<Vec<Bytes>>> {

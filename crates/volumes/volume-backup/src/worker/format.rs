@@ -10,7 +10,7 @@ use ring::digest::{SHA256, digest};
 use rustic_core::Id;
 
 pub(super) use self::cipher::RepositoryCipher;
-pub(super) use self::index_file::{IndexFile, IndexedPack, PackedBlob};
+pub(super) use self::index_file::{BLOBS_PER_INDEX_FILE, IndexFile, IndexedPack, PackedBlob};
 pub(super) use self::pack_file::{NewPack, TRAILER_BYTES, header_bytes, pack_bytes, read_header};
 
 /// The name of a file or a blob with this content.

@@ -11,14 +11,13 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 use rustic_core::repofile::Node;
 use rustic_core::{IndexedIdsStatus, Repository};
-use xebec_file_tree::{FileCopy, FileVersion, PassStart, TreeEntry, at};
+use xebec_file_tree::{FileCopy, FileVersion, PassStart, TreeEntry, TreeWalk, WalkOrder, WalkStep, at};
 
 use super::ScratchFolder;
 use super::nodes::{self, ChangeMark};
 use super::repository::PlainError as _;
 use super::tree_pass::{SavedVersions, SizeCheck};
 use super::upload::{ContentSource, EntrySink};
-use super::volume_walk::{VolumeWalk, WalkStep};
 
 /// Each is held in memory.
 const MAX_CHANGED_ENTRIES: usize = 250_000;
@@ -89,18 +88,30 @@ impl<'a> VolumeInstant<'a> {
     pub(super) fn scan(&mut self) -> Result<bool> {
         let mut scan = RunningScan { earlier: std::mem::take(&mut self.changed), ..RunningScan::default() };
         let root = self.root.find_child(OsStr::new("."))?.context("the volume's folder is gone")?;
-        let mut walk = VolumeWalk::new(root);
-        while let Some((path, step)) = walk.advance()? {
+        let mut walk = TreeWalk::new(root, WalkOrder::ByName);
+        // The names that were found in each folder from the root to the current one.
+        let mut found = vec![Vec::new()];
+        while let Some(step) = walk.next_step()? {
             match step {
-                WalkStep::Enter(_) => {}
-                WalkStep::Leaf(entry) => {
-                    scan.sizes.add(&entry, path)?;
-                    self.visit(&entry, Vec::new(), path, &mut scan)?;
+                WalkStep::Entry(entry) => {
+                    found.last_mut().expect("an entry is in a folder").push(walk.name().to_owned());
+                    if entry.metadata.is_dir() {
+                        walk.enter_for_copy(entry)?;
+                        found.push(Vec::new());
+                    } else {
+                        scan.sizes.add(&entry, walk.path())?;
+                        self.visit(&entry, Vec::new(), walk.path(), &mut scan)?;
+                    }
                 }
-                WalkStep::Leave(mut folder, names) => {
+                WalkStep::Leave(folder) => {
+                    let names = found.pop().expect("the folder was entered");
+                    let Some(mut folder) = folder else {
+                        scan.has_news = true;
+                        continue;
+                    };
                     // An entry may have changed, and then gone before its turn.
                     folder.refresh()?;
-                    self.visit(&folder, names, path, &mut scan)?;
+                    self.visit(&folder, names, walk.path(), &mut scan)?;
                 }
             }
         }

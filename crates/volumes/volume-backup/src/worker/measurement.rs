@@ -82,7 +82,7 @@ impl Measurement {
 
     fn measure_chunk(&mut self, id: Id) -> Result<u64> {
         if let Some(blob) = self.reader.find_chunk(id)
-            && let length = u64::from(blob.uncompressed_length.map_or(blob.length, u32::from))
+            && let length = blob.content_bytes() as u64
             && (length <= BLOCK || length < HOLLOW_FACTOR * u64::from(blob.length))
         {
             return Ok(length.next_multiple_of(BLOCK));

@@ -29,8 +29,10 @@ const GO_CHARACTER: u32 = 1 << 21;
 /// How a later backup tells whether it may take over a file's content. No restore sets a change time.
 #[derive(Clone, Copy)]
 pub(super) enum ChangeMark {
-    /// By its change time. rustic does not compare inodes, so the inode is added to the nanoseconds. So is a secret,
-    /// without which a pod cannot write the list of a folder into a file.
+    /// By its change time. rustic does not compare inodes, so the inode is added to the nanoseconds.
+    ///
+    /// No file may have the same bytes as the list of a folder, because rustic would store only one of them. The secret
+    /// is added too, so that a pod cannot predict a list.
     Settled { secret: u64 },
     /// It never may. The file has changed so lately that it can change again without a new time.
     Recent,

@@ -102,7 +102,7 @@ impl PackIndex {
                 }
             }
         }
-        // Any node can write an index file. Where two differ, only the pack itself can tell.
+        // Where two index files differ, only the pack itself can tell.
         for (number, _) in disputed.into_iter().filter(|(_, differs)| *differs) {
             index.set_state(number, PackState::Unindexed);
             index.packs[number].blobs = Vec::new();
@@ -156,6 +156,17 @@ impl PackIndex {
         }
         self.locate_blobs();
         Ok(())
+    }
+
+    /// An index of only some blobs, without the packs that have none of them.
+    pub(super) fn select(&self, is_selected: impl Fn(&PackedBlob) -> bool) -> Self {
+        let select = |pack: &StoredPack| {
+            let blobs = Vec::from_iter(pack.blobs.iter().copied().filter(&is_selected));
+            (!blobs.is_empty()).then_some(StoredPack { blobs, ..*pack })
+        };
+        let mut selected = Self { packs: self.packs.iter().filter_map(select).collect(), ..Self::default() };
+        selected.locate_blobs();
+        selected
     }
 
     /// Adds a pack that this job has written.

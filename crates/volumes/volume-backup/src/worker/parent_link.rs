@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::io::{Read, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{self, SyncSender};
+use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
@@ -11,7 +11,9 @@ use anyhow::{Context as _, Result, bail, ensure};
 use bytes::Bytes;
 use prost::Message as _;
 use xebec_node_rpc::v1::from_worker::Message;
-use xebec_node_rpc::v1::{FromWorker, JobStep, StorageAnswer, StorageCall, ToWorker, WorkerJob, to_worker};
+use xebec_node_rpc::v1::{
+    FromWorker, JobResult, JobStep, StorageAnswer, StorageCall, ToWorker, WorkerJob, to_worker,
+};
 
 use crate::worker_channel::{MAX_OPEN_CALLS, encode_frame};
 
@@ -22,6 +24,13 @@ pub(super) struct ParentLink {
     waiting: Mutex<WaitingThreads>,
     answered: Condvar,
     done_bytes: AtomicU64,
+    from_node: Mutex<Receiver<NodeMessage>>,
+}
+
+/// What a gateway gets from the worker on the node.
+pub(super) enum NodeMessage {
+    Call(StorageCall),
+    Result(JobResult),
 }
 
 #[derive(Default)]
@@ -42,16 +51,19 @@ impl ParentLink {
         let Some(to_worker::Message::Job(job)) = read_message(&mut input)? else {
             bail!("no job has arrived")
         };
+        // The master lets a node make only a few calls at once.
+        let (to_gateway, from_node) = mpsc::channel();
         let link = Arc::new(Self {
             output: Mutex::new(Box::new(output)),
             waiting: Mutex::default(),
             answered: Condvar::new(),
             done_bytes: AtomicU64::new(0),
+            from_node: Mutex::new(from_node),
         });
         let reader = link.clone();
         thread::spawn(move || {
             while let Ok(message) = read_message(&mut input) {
-                reader.deliver(message);
+                reader.deliver(message, &to_gateway);
             }
             on_close();
             *reader.waiting() = WaitingThreads { is_closed: true, ..WaitingThreads::default() };
@@ -94,6 +106,10 @@ impl ParentLink {
         Ok(())
     }
 
+    pub(super) fn receive_from_node(&self) -> Result<NodeMessage> {
+        self.from_node.lock().unwrap_or_else(PoisonError::into_inner).recv().context(ABANDONED)
+    }
+
     pub(super) fn count_done(&self, bytes: usize) {
         self.done_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
     }
@@ -103,7 +119,7 @@ impl ParentLink {
     }
 
     /// Each receiver has room for its one message, and stays until it has it.
-    fn deliver(&self, message: Option<to_worker::Message>) {
+    fn deliver(&self, message: Option<to_worker::Message>, to_gateway: &mpsc::Sender<NodeMessage>) {
         let mut waiting = self.waiting();
         match message {
             Some(to_worker::Message::Answer(answer)) => {
@@ -116,6 +132,10 @@ impl ParentLink {
                 if let Some(caller) = waiting.step.take() {
                     let _ = caller.send(outcome.failure);
                 }
+            }
+            Some(to_worker::Message::NodeCall(call)) => drop(to_gateway.send(NodeMessage::Call(call))),
+            Some(to_worker::Message::NodeResult(result)) => {
+                drop(to_gateway.send(NodeMessage::Result(result)))
             }
             Some(to_worker::Message::Job(_)) | None => {}
         }

@@ -5,20 +5,18 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use rustic_core::repofile::{SnapshotFile, SnapshotId};
 use rustic_core::{
-    Credentials, Id, IndexedIdsStatus, OpenStatus, Repository, RepositoryBackends, RepositoryOptions,
-    RusticResult, WriteBackend,
+    Credentials, IndexedIdsStatus, OpenStatus, Repository, RepositoryBackends, RepositoryOptions,
+    RusticResult,
 };
 use xebec_node_rpc::v1::RepositoryKey;
 use xebec_rpc::v1::VolumeBackup;
 
 use super::backend::MasterBackend;
 use super::format::RepositoryCipher;
-use super::index_view::IndexView;
-use super::pack_index::PackIndex;
 use super::parent_link::ParentLink;
 use super::record;
 use super::store::RepositoryStore;
-use super::tree_survey::TreeSurvey;
+use crate::node_job::derive_node_key;
 
 pub(super) struct RepositoryAccess {
     pub(super) backend: Arc<MasterBackend>,
@@ -47,8 +45,12 @@ impl RepositoryAccess {
         })
     }
 
-    pub(super) fn open_for_upload(&self, view: &Arc<IndexView>) -> Result<Repository<IndexedIdsStatus>> {
-        self.open_at(locate_in(view.clone())?)?.to_indexed_ids().plain()
+    pub(super) fn node_cipher(&self) -> Result<RepositoryCipher> {
+        RepositoryCipher::new(&derive_node_key(&self.key))
+    }
+
+    pub(super) fn open_for_upload(&self) -> Result<Repository<IndexedIdsStatus>> {
+        self.open()?.to_indexed_ids().plain()
     }
 
     /// A snapshot that cannot be read must not hide the others. The check reports it.
@@ -61,18 +63,9 @@ impl RepositoryAccess {
         Ok(ids.iter().map(describe).collect())
     }
 
-    /// The target may have lost a pack during the backup, and a node of release 0.4.0 builds on lost packs.
+    /// The gateway of their job has checked their trees.
     pub(super) fn publish(&self, backups: Vec<VolumeBackup>) -> Result<Vec<VolumeBackup>> {
         let repository = self.open()?;
-        let store = self.store_of(&repository)?;
-        let roots =
-            backups.iter().map(|backup| backup.tree_id.parse()).collect::<RusticResult<Vec<Id>>>().plain()?;
-        let trees = TreeSurvey::take(&store, &PackIndex::load_for_backups(&store)?, &roots)?;
-        ensure!(
-            roots.iter().all(|root| trees.is_whole(root)),
-            "the target has lost or altered a part of the new backup: run `xctl backups prune`, which finds what to \
-             store again"
-        );
         let publish = |backup: VolumeBackup| {
             repository.save_snapshots(vec![record::write(&backup)?]).plain()?;
             Ok(VolumeBackup { id: self.backend.publish_snapshot()?.to_hex().to_string(), ..backup })
@@ -86,25 +79,17 @@ impl RepositoryAccess {
     }
 
     pub(super) fn locate(&self) -> Result<Repository<()>> {
-        locate_in(self.backend.clone())
+        let backends = RepositoryBackends::new(self.backend.clone(), None);
+        Repository::new(&RepositoryOptions::default().no_cache(true), &backends).plain()
     }
 
     fn open(&self) -> Result<Repository<OpenStatus>> {
-        self.open_at(self.locate()?)
-    }
-
-    fn open_at(&self, place: Repository<()>) -> Result<Repository<OpenStatus>> {
         const OTHER: &str = "the target has another repository than before: enable backups again";
         let credentials = Credentials::Masterkey(serde_json::from_str(&self.key.master_key)?);
-        let repository = place.open(&credentials).plain().context(OTHER)?;
+        let repository = self.locate()?.open(&credentials).plain().context(OTHER)?;
         ensure!(*repository.config().id.to_hex() == self.key.repository_id, OTHER);
         Ok(repository)
     }
-}
-
-fn locate_in(backend: Arc<dyn WriteBackend>) -> Result<Repository<()>> {
-    Repository::new(&RepositoryOptions::default().no_cache(true), &RepositoryBackends::new(backend, None))
-        .plain()
 }
 
 /// Makes one line of rustic's errors, which are reports of several paragraphs.

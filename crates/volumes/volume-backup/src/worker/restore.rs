@@ -2,11 +2,14 @@
 //!
 //! rustic's own restore goes by paths, and only logs an owner or a mode that it cannot set. Here nothing in a
 //! snapshot leads outside the copy, and any failure ends the job.
+//!
+//! The folder may have what an earlier attempt has written. The chunks there that have the right hash are not fetched.
 
 use std::collections::HashMap;
+use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
-use std::path::PathBuf;
+use std::os::unix::fs::FileExt as _;
 
 use anyhow::Result;
 use bytes::Bytes;
@@ -20,9 +23,9 @@ use xebec_node_rpc::v1::{
 use xebec_rpc::v1::VolumeBackup;
 
 use super::backup_reader::BackupReader;
+use super::format::hash;
 use super::parent_link::ParentLink;
 use super::repository::RepositoryAccess;
-use super::volume_walk::check_folder_depth;
 use super::{ScratchFolder, nodes};
 use crate::worker_channel::MAX_OPEN_CALLS;
 
@@ -69,22 +72,16 @@ impl TreeRestore<'_> {
     fn restore_tree(&mut self, root: Node) -> Result<()> {
         // From the root to the receiver's current folder, each with the entries that are left.
         let mut folders = vec![(self.reader.list(&root)?.into_iter(), root)];
-        let mut path = PathBuf::new();
         while let Some((entries, folder)) = folders.last_mut() {
             let Some(node) = entries.next() else {
                 self.copy.apply(Change::LeaveFolder(nodes::to_attributes(folder)))?;
                 folders.pop();
-                path.pop();
                 continue;
             };
-            if !node.is_dir() {
-                self.create_entry(&node)?;
-                continue;
-            }
-            path.push(node.name());
-            check_folder_depth(&path)?;
             self.create_entry(&node)?;
-            folders.push((self.reader.list(&node)?.into_iter(), node));
+            if node.is_dir() {
+                folders.push((self.reader.list(&node)?.into_iter(), node));
+            }
         }
         Ok(())
     }
@@ -106,6 +103,7 @@ impl TreeRestore<'_> {
             NodeType::Fifo | NodeType::Socket => {}
         }
         special.attributes = Some(nodes::to_attributes(node));
+        self.copy.apply(Change::Remove(name))?;
         Ok(self.copy.apply(Change::CreateSpecial(special))?)
     }
 
@@ -120,13 +118,18 @@ impl TreeRestore<'_> {
         if shared == next_number {
             self.restore_file(node, open_file::File::Shared(shared))?;
         }
+        self.copy.apply(Change::Remove(name.clone()))?;
         Ok(self.copy.apply(Change::CreateLink(HardLink { name, shared }))?)
     }
 
     fn restore_file(&mut self, node: &Node, place: open_file::File) -> Result<()> {
         self.copy.apply(Change::OpenFile(OpenFile { file: Some(place) }))?;
-        self.copy.offset = 0;
-        for ids in node.content.as_deref().unwrap_or_default().chunks(MAX_OPEN_CALLS) {
+        let mut missing = node.content.as_deref().unwrap_or_default();
+        let reader = &self.reader;
+        self.copy.offset =
+            self.copy.receiver.keep_start(|file| skip_present_chunks(reader, file, &mut missing))?;
+        self.copy.parent.count_done(self.copy.offset.try_into()?);
+        for ids in missing.chunks(MAX_OPEN_CALLS) {
             self.cache_chunks(ids)?;
             ids.iter().try_for_each(|id| self.copy.write_all(&self.cached[&**id]))?;
         }
@@ -148,6 +151,23 @@ impl TreeRestore<'_> {
         }
         Ok(())
     }
+}
+
+/// Takes the chunks with which a file begins off `missing`, and returns their length.
+fn skip_present_chunks(reader: &BackupReader, file: &File, missing: &mut &[DataId]) -> u64 {
+    let mut offset = 0;
+    let mut content = Vec::new();
+    while let [id, rest @ ..] = *missing
+        && let Some(chunk) = reader.find_chunk(**id)
+    {
+        content.resize(chunk.content_bytes(), 0);
+        if file.read_exact_at(&mut content, offset).is_err() || hash(&content) != chunk.id {
+            break;
+        }
+        offset += content.len() as u64;
+        *missing = rest;
+    }
+    offset
 }
 
 pub(super) fn is_zeros(block: &[u8]) -> bool {

@@ -114,6 +114,13 @@ impl RepositoryStore {
         self.backend.try_write(kind, &id, content.into())?;
         Ok(id)
     }
+
+    /// Like [`Self::write`], but the master keeps the error, and so can tell a target that is full.
+    pub(super) fn write_or_end_job(&self, kind: FileType, content: Vec<u8>) -> Result<Id> {
+        let id = hash(&content);
+        self.backend.write(kind, &id, content.into())?;
+        Ok(id)
+    }
 }
 
 pub(super) fn unsteady(kind: FileType, id: &Id) -> String {

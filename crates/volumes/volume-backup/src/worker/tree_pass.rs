@@ -6,12 +6,11 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use xebec_file_tree::{FileVersion, PassStart, TreeEntry, at};
+use xebec_file_tree::{FileVersion, PassStart, TreeEntry, TreeWalk, WalkOrder, WalkStep, at};
 use xxhash_rust::xxh3::Xxh3Default;
 
 use super::nodes::{self, ChangeMark};
 use super::upload::{ContentSource, EntrySink};
-use super::volume_walk::{VolumeWalk, WalkStep};
 
 /// Holes are read like data, and a pod makes petabytes of them at once. So the size of a volume's files may exceed
 /// this only by a multiple of what they take on the disk.
@@ -33,18 +32,19 @@ impl SavedVersions {
     pub(super) fn lags_by(&self, folder: &Path, limit_bytes: u64) -> Result<bool> {
         let root = TreeEntry::open_root(folder).map_err(at(folder))?;
         let start = PassStart::after_sync(&root)?;
-        let mut walk = VolumeWalk::new(root);
-        let mut changed_bytes = 0;
+        let count_change = |path: &Path, entry: &TreeEntry| {
+            let is_saved = start.version(&entry.metadata).is_some_and(|version| self.contains(path, version));
+            if is_saved { 0 } else { (entry.metadata.blocks() * 512).max(MIN_ENTRY_BYTES) }
+        };
+        let mut changed_bytes = count_change(Path::new(""), &root);
+        let mut walk = TreeWalk::new(root, WalkOrder::FoldersLast);
         while changed_bytes <= limit_bytes
-            && let Some((path, step)) = walk.advance()?
+            && let Some(step) = walk.next_step()?
         {
-            let found = match &step {
-                WalkStep::Enter(folder) => &folder.metadata,
-                WalkStep::Leaf(entry) => &entry.metadata,
-                WalkStep::Leave(..) => continue,
-            };
-            if !start.version(found).is_some_and(|version| self.contains(path, version)) {
-                changed_bytes += (found.blocks() * 512).max(MIN_ENTRY_BYTES);
+            let WalkStep::Entry(entry) = step else { continue };
+            changed_bytes += count_change(walk.path(), &entry);
+            if entry.metadata.is_dir() {
+                walk.enter_for_copy(entry)?;
             }
         }
         Ok(changed_bytes > limit_bytes)
@@ -68,16 +68,18 @@ pub(super) fn add_volume(
         nodes::from_entry(entry, path.file_name().unwrap_or(name), mark).map_err(at(path))
     };
     let mut sizes = SizeCheck::default();
-    let mut walk = VolumeWalk::new(root);
-    while let Some((path, step)) = walk.advance()? {
-        match step {
-            WalkStep::Enter(folder) => sink.add(path, describe(folder, path)?, None)?,
-            WalkStep::Leaf(entry) => {
-                let node = describe(&entry, path)?;
-                sizes.add(&entry, path)?;
-                sink.add(path, node, entry.metadata.is_file().then_some(ContentSource::Volume(entry)))?;
-            }
-            WalkStep::Leave(..) => {}
+    sink.add(Path::new(""), describe(&root, Path::new(""))?, None)?;
+    let mut walk = TreeWalk::new(root, WalkOrder::ByName);
+    while let Some(step) = walk.next_step()? {
+        let WalkStep::Entry(entry) = step else { continue };
+        let path = walk.path();
+        let node = describe(&entry, path)?;
+        if entry.metadata.is_dir() {
+            sink.add(path, node, None)?;
+            walk.enter_for_copy(entry)?;
+        } else {
+            sizes.add(&entry, path)?;
+            sink.add(path, node, entry.metadata.is_file().then_some(ContentSource::Volume(entry)))?;
         }
     }
     versions.sort_unstable();

@@ -31,7 +31,7 @@ impl RepositoryCipher {
         Ok(Self(Aes256CtrPoly1305Aes::new(&Key::from(bytes))))
     }
 
-    pub(super) fn seal(&self, plain: &[u8]) -> Result<Vec<u8>> {
+    pub(crate) fn seal(&self, plain: &[u8]) -> Result<Vec<u8>> {
         let mut nonce = [0; NONCE_BYTES];
         SystemRandom::new().fill(&mut nonce).map_err(|_| anyhow!("the kernel gives no random bytes"))?;
         let mut sealed = [&nonce[..], plain].concat();
@@ -40,7 +40,7 @@ impl RepositoryCipher {
         Ok(sealed)
     }
 
-    pub(super) fn unseal(&self, sealed: &[u8]) -> Option<Vec<u8>> {
+    pub(crate) fn unseal(&self, sealed: &[u8]) -> Option<Vec<u8>> {
         let (nonce, rest) = sealed.split_first_chunk::<NONCE_BYTES>()?;
         let (encrypted, tag) = rest.split_last_chunk::<TAG_BYTES>()?;
         let mut plain = encrypted.to_vec();
@@ -74,10 +74,6 @@ impl RepositoryCipher {
 
     /// The content has the hash that names the blob.
     pub(crate) fn unseal_blob(&self, blob: &PackedBlob, sealed: &[u8]) -> Option<Vec<u8>> {
-        let mut content = self.unseal(sealed)?;
-        if let Some(length) = blob.uncompressed_length {
-            content = zstd::bulk::decompress(&content, length.get() as usize).ok()?;
-        }
-        (hash(&content) == blob.id).then_some(content)
+        blob.expand(&self.unseal(sealed)?)
     }
 }

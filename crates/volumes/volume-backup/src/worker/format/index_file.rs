@@ -7,6 +7,12 @@ use rustic_core::jiff::Timestamp;
 use rustic_core::repofile::BlobType;
 use serde::{Deserialize, Serialize};
 
+use super::cipher::SEAL_BYTES;
+use super::hash;
+
+/// A new file is begun once one has so many.
+pub(crate) const BLOBS_PER_INDEX_FILE: usize = 50_000;
+
 #[derive(Default, Deserialize, Serialize)]
 pub(crate) struct IndexFile {
     pub(crate) packs: Vec<IndexedPack>,
@@ -39,6 +45,23 @@ pub(crate) struct PackedBlob {
 impl PackedBlob {
     pub(crate) fn end(&self) -> u64 {
         u64::from(self.offset) + u64::from(self.length)
+    }
+
+    /// Before compression and encryption.
+    pub(crate) fn content_bytes(&self) -> usize {
+        match self.uncompressed_length {
+            Some(length) => length.get() as usize,
+            None => (self.length as usize).saturating_sub(SEAL_BYTES),
+        }
+    }
+
+    /// The content of a blob that has been decrypted. `None` unless it has the hash that names the blob.
+    pub(crate) fn expand(&self, decrypted: &[u8]) -> Option<Vec<u8>> {
+        let content = match self.uncompressed_length {
+            Some(_) => zstd::bulk::decompress(decrypted, self.content_bytes()).ok()?,
+            None => decrypted.to_vec(),
+        };
+        (hash(&content) == self.id).then_some(content)
     }
 
     /// `None` if the pack ends too early.

@@ -57,7 +57,7 @@ fn take<const N: usize>(unread: &mut &[u8]) -> Option<[u8; N]> {
     Some(*taken)
 }
 
-/// Collects blobs of other packs. They stay encrypted.
+/// Collects blobs that are encrypted already.
 #[derive(Default)]
 pub(crate) struct NewPack {
     content: Vec<u8>,

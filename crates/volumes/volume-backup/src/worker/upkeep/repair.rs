@@ -7,13 +7,12 @@ use rustic_core::FileType;
 use rustic_core::repofile::BlobType;
 
 use super::survey::RepositorySurvey;
-use crate::worker::format::{IndexFile, IndexedPack, NewPack, PackedBlob};
+use crate::worker::format::{BLOBS_PER_INDEX_FILE, IndexFile, IndexedPack, NewPack, PackedBlob};
 use crate::worker::pack_index::{PackIndex, PackState};
 use crate::worker::store::{RepositoryStore, map_at_once};
 
 /// As large as those of a backup.
 const PACK_BYTES: usize = 4 << 20;
-const BLOBS_PER_INDEX_FILE: usize = 50_000;
 
 /// The number of a pack, and some of its blobs.
 pub(super) type PackPart = (usize, Vec<PackedBlob>);
