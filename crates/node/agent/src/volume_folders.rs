@@ -83,7 +83,7 @@ pub(crate) struct VolumeFolders {
     turn: Mutex<()>,
     /// Set once the unfinished copies of an earlier agent are gone.
     is_swept: OnceCell<()>,
-    arrivals: VolumeArrivals,
+    pub(crate) arrivals: VolumeArrivals,
     /// No pod writes to a kept folder, so each is measured once.
     kept_sizes: Mutex<HashMap<VolumeFolder, DiskUsage>>,
     /// What the last import of a volume has measured, by the volume's name.
@@ -152,7 +152,7 @@ impl VolumeFolders {
             };
             // The end of a move to this node changes none of its volumes.
             let has_waiting_copy = Box::pin(self.remove_abandoned_copies()).await.unwrap_or_else(|error| {
-                tracing::warn!(%error, "failed to remove the copy of a move; retrying");
+                tracing::warn!(%error, "failed to remove an unfinished copy; retrying");
                 true
             });
             let wait = if has_waiting_copy { wait.min(RETRY_INTERVAL) } else { wait };
@@ -192,7 +192,7 @@ impl VolumeFolders {
         let scratch = self.on_disk(|store| create_scratch(&store.root)).await?;
         let outcome = Box::pin(work(scratch.clone())).await;
         if let Err(error) = blocking(move || host_mounts::unmount_and_remove(&scratch)).await {
-            tracing::warn!(%error, "failed to remove the copies of a backup, a restore, an export or a move");
+            tracing::warn!(%error, "failed to remove the copies of a backup, an export or a conversion");
         }
         outcome
     }

@@ -4,9 +4,10 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use futures::stream::{BoxStream, StreamExt as _};
+use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
 use xebec_node_rpc::v1::from_worker::Message;
 use xebec_node_rpc::v1::{FromWorker, JobResult, JobStep, ToWorker, WorkerJob, to_worker};
 use xebec_volume_backup::WorkerChannel;
@@ -17,8 +18,6 @@ const LEFT: &str = "the leader has ended the job";
 pub(super) struct LeaderLink {
     requests: BoxStream<'static, ToWorker>,
     answers: mpsc::Sender<FromWorker>,
-    /// The calls to the storage that the leader has not answered yet.
-    open_calls: usize,
 }
 
 /// A message of the worker that is for the agent.
@@ -29,7 +28,13 @@ pub(super) enum WorkerEvent {
 
 impl LeaderLink {
     pub(super) fn new(requests: BoxStream<'static, ToWorker>, answers: mpsc::Sender<FromWorker>) -> Self {
-        Self { requests, answers, open_calls: 0 }
+        Self { requests, answers }
+    }
+
+    /// Once `outdated` is canceled, the job ends as if the leader had left.
+    pub(super) fn end_on(&mut self, outdated: CancellationToken) {
+        let requests = std::mem::replace(&mut self.requests, stream::empty().boxed());
+        self.requests = requests.take_until(outdated.cancelled_owned()).boxed();
     }
 
     pub(super) async fn receive_job(&mut self) -> Result<WorkerJob> {
@@ -46,9 +51,9 @@ impl LeaderLink {
     pub(super) async fn relay(&mut self, worker: &mut WorkerChannel) -> Result<WorkerEvent> {
         loop {
             let message = tokio::select! {
-                request = self.next_request() => {
+                request = self.requests.next() => {
                     // If the worker has ended, its last message says why.
-                    let _ = worker.sender.send(request?).await;
+                    let _ = worker.sender.send(request.context(LEFT)?).await;
                     continue;
                 }
                 message = worker.messages.next() => message.context("the worker process has ended early")??,
@@ -59,31 +64,13 @@ impl LeaderLink {
                 progress @ Some(Message::DoneBytes(_)) => {
                     drop(self.answers.try_send(FromWorker { message: progress }))
                 }
-                Some(call @ Message::Call(_)) => {
-                    self.send(call).await?;
-                    self.open_calls += 1;
-                }
+                Some(call @ Message::Call(_)) => self.send(call).await?,
                 Some(Message::Step(step)) => return Ok(WorkerEvent::Step(step.try_into()?)),
                 Some(Message::Result(result)) => return Ok(WorkerEvent::Done(result)),
                 Some(Message::Failure(cause)) => bail!(cause),
+                Some(Message::Answer(_)) => bail!("only a gateway answers calls"),
             }
         }
-    }
-
-    async fn next_request(&mut self) -> Result<ToWorker> {
-        let request = self.requests.next().await.context(LEFT)?;
-        if matches!(request.message, Some(to_worker::Message::Answer(_))) {
-            self.open_calls = self.open_calls.saturating_sub(1);
-        }
-        Ok(request)
-    }
-
-    /// Drops the answers for a worker that has failed. The next one would take them for its own.
-    pub(super) async fn forget_worker(&mut self) -> Result<()> {
-        while self.open_calls > 0 {
-            self.next_request().await?;
-        }
-        Ok(())
     }
 
     /// Has the leader take a step.

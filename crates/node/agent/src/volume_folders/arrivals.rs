@@ -1,26 +1,33 @@
-//! The unfinished copies of the volumes that move to this node. Each stays for as long as its volume asks for the move,
-//! also across a restart, so that the next attempt goes on with it.
+//! The unfinished copies of the volumes that move to this node, or are restored on it. Each stays for as long as its
+//! volume asks for that, also across a restart, so that the next attempt goes on with it.
 //!
 //! A copy has one writer. A new attempt ends the one before it, which may have older data, and waits for that end.
 
 use std::collections::HashMap;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::{Notify, OwnedMutexGuard};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use xebec_apimachinery::object::Object;
 use xebec_client::Reason;
 use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_runtime::disk_usage;
 use xebec_shares::KeyedLocks;
-use xebec_volume_records::volume_move::MOVE_TO;
+use xebec_volume_records::local_path::folder_node;
+use xebec_volume_records::operation::VolumeOperation;
 
-use super::VolumeFolders;
 use super::store::FolderStore;
+use super::{VolumeFolders, blocking};
 use crate::pod::volumes::VolumeError;
 
+/// A disk with less room than this after a failed copy is taken for its cause.
+const FULL_MARGIN_BYTES: u64 = 4 << 20;
+
 #[derive(Default)]
-pub(super) struct VolumeArrivals {
+pub(crate) struct VolumeArrivals {
     /// What ends the newest attempt, by the name of its volume.
     running: Mutex<HashMap<String, CancellationToken>>,
     /// At the copies, by the names of their volumes.
@@ -29,17 +36,18 @@ pub(super) struct VolumeArrivals {
     pub(super) ended: Notify,
 }
 
-/// One attempt to receive a volume.
-pub(super) struct ArrivalAttempt<'a> {
+/// One attempt to receive or to restore a volume.
+pub(crate) struct ArrivalAttempt<'a> {
     arrivals: &'a VolumeArrivals,
     volume: String,
     /// Canceled by a newer attempt.
-    pub(super) outdated: CancellationToken,
+    pub(crate) outdated: CancellationToken,
     _turn: OwnedMutexGuard<()>,
 }
 
 impl VolumeArrivals {
-    pub(super) async fn begin(&self, volume: &str) -> ArrivalAttempt<'_> {
+    /// Returns once the attempt before it has ended.
+    pub(crate) async fn begin(&self, volume: &str) -> ArrivalAttempt<'_> {
         let outdated = CancellationToken::new();
         if let Some(earlier) = self.running().insert(volume.to_owned(), outdated.clone()) {
             earlier.cancel();
@@ -61,7 +69,38 @@ impl Drop for ArrivalAttempt<'_> {
 }
 
 impl VolumeFolders {
-    /// Removes the copies whose moves have ended. Returns whether any copy waits for another attempt.
+    /// The folder for the copy of a backup. It has what earlier attempts have fetched of that very backup.
+    pub(crate) async fn prepare_place(
+        &self,
+        attempt: &ArrivalAttempt<'_>,
+        backup_id: &str,
+    ) -> Result<PathBuf, VolumeError> {
+        let volume = attempt.volume.clone();
+        let backup_id = backup_id.to_owned();
+        self.on_disk(move |store| store.prepare_restored(&volume, &backup_id)).await
+    }
+
+    /// An unfinished copy stays, unless it has filled the disk.
+    pub(crate) async fn leave_place(&self, attempt: &ArrivalAttempt<'_>, is_unfinished: bool) {
+        let stays = is_unfinished && self.eviction.check_disk_room(self.root(), FULL_MARGIN_BYTES).is_ok();
+        let volume = attempt.volume.clone();
+        let leave = move |store: &FolderStore| match stays {
+            true => store.unmount_arriving(&volume),
+            false => store.remove_arriving(&volume),
+        };
+        if let Err(error) = self.on_disk(leave).await {
+            tracing::warn!(%error, "failed to clear up after a restore");
+        }
+    }
+
+    /// For a copy of this size, a part of which may be in `place` already. Returns what it still needs.
+    pub(crate) async fn make_room_for_rest(&self, size_bytes: u64, place: &Path) -> Result<u64, VolumeError> {
+        let place = place.to_owned();
+        let missing_bytes = size_bytes.saturating_sub(blocking(move || Ok(disk_usage(&place).bytes)).await?);
+        self.make_room_for(missing_bytes).await.map(|()| missing_bytes)
+    }
+
+    /// Removes the copies whose moves and restores have ended. Returns whether any copy waits for another attempt.
     pub(super) async fn remove_abandoned_copies(&self) -> Result<bool, VolumeError> {
         let mut has_waiting_copy = false;
         for name in self.on_disk(FolderStore::list_arriving).await? {
@@ -69,7 +108,7 @@ impl VolumeFolders {
                 continue;
             };
             let is_wanted = match self.client.get(VOLUMES, "", &name).await {
-                Ok(volume) => volume.annotation(MOVE_TO) == Some(self.node_name.as_str()),
+                Ok(volume) => self.awaits_copy(&volume),
                 // A node may read the volume of another one only while that moves to it.
                 Err(error) if matches!(error.reason, Reason::NotFound | Reason::Forbidden) => false,
                 Err(error) => return Err(error.into()),
@@ -77,11 +116,19 @@ impl VolumeFolders {
             if is_wanted {
                 has_waiting_copy = true;
             } else {
-                tracing::info!(volume = name, "removing the copy of a move that has ended");
+                tracing::info!(volume = name, "removing the copy of a move or a restore that has ended");
                 self.on_disk(move |store| store.remove_arriving(&name)).await?;
             }
         }
         Ok(has_waiting_copy)
+    }
+
+    fn awaits_copy(&self, volume: &Object) -> bool {
+        match VolumeOperation::from_volume(volume) {
+            Some(VolumeOperation::Move { target, .. }) => target == self.node_name,
+            Some(VolumeOperation::Restore(_)) => folder_node(volume) == Some(self.node_name.as_str()),
+            Some(VolumeOperation::Unreadable) | None => false,
+        }
     }
 }
 

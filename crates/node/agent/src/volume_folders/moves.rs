@@ -24,12 +24,12 @@ use xebec_node_rpc::v1::{
     CopyInventory, ReceiveFolderRequest, ReceiveFolderResponse, SendFolderRequest, SendFolderResponse,
     TreeChanges,
 };
-use xebec_runtime::disk_usage;
+use xebec_runtime::{DiskUsage, disk_usage};
 use xebec_volume_records::local_disk::{FolderContent, IMAGE_FILE};
 
 use super::arrivals::ArrivalAttempt;
 use super::plan::{FolderInventory, FolderStep, LocalVolume};
-use super::store::{FolderOwner, VolumeFolder};
+use super::store::{DisplacedFolder, FolderOwner, VolumeFolder};
 use super::{VolumeFolders, blocking};
 use crate::config::eviction_thresholds::EvictionConfig;
 use crate::pod::volumes::VolumeError;
@@ -175,9 +175,7 @@ impl VolumeFolders {
         }
         let place = self.store.arriving(name);
         let receive = async {
-            let measured = place.clone();
-            let present_bytes = blocking(move || Ok(disk_usage(&measured).bytes)).await?;
-            Box::pin(self.prepare_arrival(arrival, present_bytes)).await?;
+            Box::pin(self.prepare_arrival(arrival, &place)).await?;
             create_folder(&place)?;
             let copy = self.write_parts(arrival, parts, &place, answers).await?;
             let copy = copy.ok_or_else(|| VolumeError::OutdatedMove(name.clone()))?;
@@ -204,9 +202,10 @@ impl VolumeFolders {
         if arrival.total_bytes > local_disk::size_bytes(volume) {
             return Err(too_large());
         }
-        Box::pin(self.prepare_arrival(arrival, 0)).await?;
         let receive = async |scratch: PathBuf| {
-            let image = Box::pin(NewImage::mount(volume, &scratch, &self.eviction)).await?;
+            Box::pin(self.prepare_arrival(arrival, &scratch)).await?;
+            let image =
+                Box::pin(NewImage::mount(volume, &scratch, DiskUsage::default(), &self.eviction)).await?;
             let files = match self.write_parts(arrival, parts, &image.mount_point, answers).await {
                 Err(error)
                     if error.kind() == io::ErrorKind::StorageFull
@@ -257,19 +256,14 @@ impl VolumeFolders {
         copy.await?
     }
 
-    /// Refuses what would otherwise fail only after the pods have stopped. The copy has `present_bytes` already.
-    async fn prepare_arrival(
-        &self,
-        arrival: &FolderArrival<'_>,
-        present_bytes: u64,
-    ) -> Result<(), VolumeError> {
+    /// Refuses what would otherwise fail only after the pods have stopped. The copy grows in `place`.
+    async fn prepare_arrival(&self, arrival: &FolderArrival<'_>, place: &Path) -> Result<(), VolumeError> {
         arrival.find_replaced(&self.take_inventory(self.fetch_volumes().await?).await?)?;
         if arrival.volume.owner.content == FolderContent::Files {
-            return self.make_room_for(arrival.total_bytes.saturating_sub(present_bytes)).await;
+            return self.make_room_for_rest(arrival.total_bytes, place).await.map(drop);
         }
-        let image_bytes: u64 = arrival.volume.capacity_bytes.try_into().unwrap_or(u64::MAX);
-        let missing_bytes = image_bytes.saturating_sub(present_bytes);
-        self.make_room_for(missing_bytes).await?;
+        let image_bytes = arrival.volume.capacity_bytes.try_into().unwrap_or(u64::MAX);
+        let missing_bytes = self.make_room_for_rest(image_bytes, place).await?;
         Ok(self.eviction.check_disk_room(self.root(), missing_bytes)?)
     }
 
@@ -281,14 +275,14 @@ impl VolumeFolders {
         }
         let _turn = self.turn.lock().await;
         let inventory = self.take_inventory(self.fetch_volumes().await?).await?;
-        if let Some(earlier) = arrival.find_replaced(&inventory)? {
-            self.execute(FolderStep::keep(earlier, self.clock.now())).await?;
-        }
+        let displaced = arrival
+            .find_replaced(&inventory)?
+            .map(|earlier| DisplacedFolder { from: earlier.clone(), to: earlier.as_kept(self.clock.now()) });
         tracing::info!(volume = volume.name, "putting the copy of a moving volume in place");
         let copy = copy.to_owned();
         let owner = FolderOwner { is_arriving: true, ..volume.owner.clone() };
         let folder = VolumeFolder { owner: Some(owner), ..volume.folder() };
-        self.on_disk(move |store| store.adopt(&copy, &folder)).await
+        self.on_disk(move |store| store.swap_in(&copy, &folder, displaced.as_ref())).await
     }
 }
 

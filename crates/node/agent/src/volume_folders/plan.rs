@@ -134,15 +134,6 @@ pub(super) enum FolderStep {
     },
 }
 
-impl FolderStep {
-    /// Sets aside a folder that has no volume on this node.
-    pub(super) fn keep(folder: &VolumeFolder, now: Timestamp) -> Self {
-        let owner = FolderOwner { deleted_at: Some(now), ..folder.owner.clone().unwrap_or_default() };
-        let to = VolumeFolder { volume: folder.volume.clone(), is_kept: true, owner: Some(owner) };
-        Self::Keep { from: folder.clone(), to }
-    }
-}
-
 /// What a node has at one moment.
 pub(super) struct FolderInventory {
     pub(super) volumes: Vec<LocalVolume>,
@@ -177,7 +168,11 @@ impl FolderInventory {
         let has_left = |folder: &&VolumeFolder| {
             !folder.is_kept && folder.owner.as_ref().is_some_and(|owner| owner.moved_to.is_some())
         };
-        steps.extend(self.unneeded().filter(has_left).map(|folder| FolderStep::keep(folder, now)));
+        steps.extend(
+            self.unneeded()
+                .filter(has_left)
+                .map(|folder| FolderStep::Keep { from: folder.clone(), to: folder.as_kept(now) }),
+        );
         // Removals come last, because they take long.
         for old in self.dispensable().into_iter().filter(is_over) {
             let replaces =

@@ -16,7 +16,7 @@ use xebec_volume_records::volume_restore::RestoreOrder;
 
 use super::VolumeFolders;
 use super::plan::{FolderInventory, LocalVolume};
-use super::store::{FolderOwner, VolumeFolder, is_mount_point, is_volume_name};
+use super::store::{DisplacedFolder, FolderOwner, VolumeFolder, is_mount_point, is_volume_name};
 use crate::pod::volumes::VolumeError;
 
 /// All other work on the folders waits meanwhile.
@@ -142,14 +142,8 @@ impl VolumeFolders {
             FolderOwner { is_replaced: true, deleted_at: Some(self.clock.now()), ..local.owner.clone() };
         let replaced = VolumeFolder { volume: replaced_name, is_kept: true, owner: Some(owner) };
         let copy = copy.to_owned();
-        let adopted = self.on_disk(move |store| {
-            let Some(earlier) = earlier else { return store.adopt(&copy, &local.folder()) };
-            store.rename(&earlier, &replaced)?;
-            store
-                .adopt(&copy, &local.folder())
-                .or_else(|error| store.rename(&replaced, &local.folder()).and(Err(error)))
-        });
-        Ok(adopted.await?)
+        let displaced = earlier.map(|from| DisplacedFolder { from, to: replaced });
+        Ok(self.on_disk(move |store| store.swap_in(&copy, &local.folder(), displaced.as_ref())).await?)
     }
 
     async fn read_closed_order(&self, name: &str, order_id: &str) -> Result<OrderedRestore, VolumeError> {

@@ -6,8 +6,9 @@
 //!   .kept/VOLUME/          the data of a deleted claim
 //!   .kept/.owners/VOLUME   its record, with the time of the deletion
 //!   .kept/VOLUME.replaced-ORDER/   what a restore has replaced
-//!   .incoming/             the unfinished copies of imports, exports, backups and restores
+//!   .incoming/             the unfinished copies of imports, exports and backups
 //!   .arriving/VOLUME/      that of a move, which outlives the agent
+//!   .arriving/VOLUME/BACKUP/   that of a restore, likewise
 //! ```
 //!
 //! A record is outside its folder, because databases want an empty one. It is written before a folder arrives, and
@@ -69,6 +70,18 @@ impl VolumeFolder {
     pub(crate) fn deleted_at(&self) -> Option<Timestamp> {
         self.owner.as_ref()?.deleted_at
     }
+
+    /// As it is once it has been set aside.
+    pub(crate) fn as_kept(&self, now: Timestamp) -> Self {
+        let owner = FolderOwner { deleted_at: Some(now), ..self.owner.clone().unwrap_or_default() };
+        Self { volume: self.volume.clone(), is_kept: true, owner: Some(owner) }
+    }
+}
+
+/// A folder that gives way to a copy, and what becomes of it.
+pub(crate) struct DisplacedFolder {
+    pub(crate) from: VolumeFolder,
+    pub(crate) to: VolumeFolder,
 }
 
 #[derive(Clone)]
@@ -131,10 +144,20 @@ impl FolderStore {
         self.remove_record(from)
     }
 
-    /// Puts a finished copy in place.
-    pub(super) fn adopt(&self, copy: &Path, folder: &VolumeFolder) -> io::Result<()> {
-        self.write_record(folder)?;
-        rename_durably(copy, &self.path(folder))
+    /// Puts the finished copy of a move or a restore in place. After a failure, the displaced folder is back.
+    pub(super) fn swap_in(
+        &self,
+        copy: &Path,
+        folder: &VolumeFolder,
+        displaced: Option<&DisplacedFolder>,
+    ) -> io::Result<()> {
+        let adopt = || self.write_record(folder).and_then(|()| rename_durably(copy, &self.path(folder)));
+        let Some(DisplacedFolder { from, to }) = displaced else { return adopt() };
+        self.remove(to)?;
+        self.rename(from, to)?;
+        // A folder of an old release may have no record.
+        let back = if from.owner.is_some() { from } else { folder };
+        adopt().or_else(|error| self.rename(to, back).and(Err(error)))
     }
 
     /// Removes the unfinished copies of an earlier agent.
@@ -142,7 +165,7 @@ impl FolderStore {
         host_mounts::unmount_and_remove(&self.root.join(INCOMING))
     }
 
-    /// Where the copy of a volume grows while it moves to this node.
+    /// Where the copy of a volume grows while it moves to this node, or is restored.
     pub(super) fn arriving(&self, volume: &str) -> PathBuf {
         assert!(is_volume_name(volume), "only the folders of volumes are touched");
         self.root.join(ARRIVING).join(volume)
@@ -155,6 +178,24 @@ impl FolderStore {
             volumes.extend(entry?.file_name().into_string().ok().filter(|name| is_volume_name(name)));
         }
         Ok(volumes)
+    }
+
+    /// The place for the copy of a backup, whose ID has only hexadecimal digits. Any other copy of the volume goes.
+    pub(super) fn prepare_restored(&self, volume: &str, backup_id: &str) -> io::Result<PathBuf> {
+        if backup_id.is_empty() || !backup_id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return Err(io::Error::other(format!("{backup_id:?} is no ID of a backup")));
+        }
+        let place = self.arriving(volume).join(backup_id);
+        if !place.try_exists()? {
+            self.remove_arriving(volume)?;
+            create_folder(&place)?;
+        }
+        Ok(place)
+    }
+
+    pub(super) fn unmount_arriving(&self, volume: &str) -> io::Result<()> {
+        let folder = fs::canonicalize(self.arriving(volume))?;
+        host_mounts::unmount_all(|path| path.starts_with(&folder))
     }
 
     pub(super) fn remove_arriving(&self, volume: &str) -> io::Result<()> {

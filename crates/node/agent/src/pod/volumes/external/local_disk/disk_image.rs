@@ -26,6 +26,29 @@ const MAX_REPAIRED_CODE: i32 = 3;
 /// Where ext4's superblock has its magic number and its state, and what they are if the kernel has met no error.
 const STATE_OFFSET: u64 = 1024 + 56;
 const SOUND_STATE: [u8; 4] = [0x53, 0xEF, 1, 0];
+/// Fewer inodes than one for so many bytes would soon run out.
+const MAX_BYTES_PER_INODE: u64 = 64 << 10;
+
+/// How a new file system differs from what `mkfs.ext4` makes of its size.
+#[derive(Clone, Copy, Default)]
+pub(super) struct DiskLayout {
+    inodes: Option<u64>,
+    has_small_journal: bool,
+}
+
+impl DiskLayout {
+    /// Those to try for so many files, the usual one first. A disk that has grown can have more inodes than a new one of
+    /// its size, and less room taken by them and by its journal.
+    pub(super) fn list_for(size_bytes: u64, inodes: u64) -> [Self; 4] {
+        let with_inodes = |count: u64| Some(count.max(size_bytes / MAX_BYTES_PER_INODE));
+        [
+            Self::default(),
+            Self { inodes: None, has_small_journal: true },
+            Self { inodes: with_inodes(inodes.saturating_mul(2)), has_small_journal: false },
+            Self { inodes: with_inodes(inodes.saturating_add(64)), has_small_journal: true },
+        ]
+    }
+}
 
 /// The space that the image in a folder has taken, also while it is being created.
 pub(crate) fn reserved_bytes(folder: &Path) -> u64 {
@@ -39,13 +62,23 @@ pub(crate) async fn create(
     content: FolderContent,
     eviction: &EvictionConfig,
 ) -> io::Result<()> {
+    create_with_layout(image, size_bytes, content, DiskLayout::default(), eviction).await
+}
+
+pub(super) async fn create_with_layout(
+    image: &Path,
+    size_bytes: u64,
+    content: FolderContent,
+    layout: DiskLayout,
+    eviction: &EvictionConfig,
+) -> io::Result<()> {
     let unfinished = image.with_file_name(UNFINISHED_FILE);
     if_found(fs::remove_file(&unfinished))?;
     File::options().write(true).create_new(true).mode(0o600).open(&unfinished)?;
     let filled = async {
         reserve(&unfinished, size_bytes, eviction).await?;
         if content == FolderContent::Ext4Image {
-            format(&unfinished).await?;
+            format(&unfinished, layout).await?;
         }
         reserve(&unfinished, size_bytes, eviction).await
     };
@@ -84,7 +117,7 @@ fn reserve_blocking(image: PathBuf, size_bytes: u64, eviction: &EvictionConfig) 
     file.sync_all()
 }
 
-async fn format(image: &Path) -> io::Result<()> {
+async fn format(image: &Path, layout: DiskLayout) -> io::Result<()> {
     let first_files = tempfile::tempdir()?;
     let data = first_files.path().join(DATA_FOLDER);
     fs::create_dir(&data)?;
@@ -92,6 +125,12 @@ async fn format(image: &Path) -> io::Result<()> {
     fs::set_permissions(&data, Permissions::from_mode(0o777))?;
     let mut command = Command::new("mkfs.ext4");
     command.args(["-q", "-F", "-b", "4096", "-m", "0", "-e", "remount-ro", "-E", FORMAT_OPTIONS]);
+    if let Some(inodes) = layout.inodes {
+        command.arg("-N").arg(inodes.to_string());
+    }
+    if layout.has_small_journal {
+        command.args(["-J", "size=4"]);
+    }
     command.arg("-d").arg(first_files.path()).arg(image);
     host_program::run(command, 0).await.map(drop)
 }
