@@ -211,7 +211,7 @@ package_upgrade_keeps_the_pods() {
 }
 
 service_takes_a_backup() {
-    on 1 'systemctl is-active xebec-backup.timer; systemctl start xebec-backup; ls /var/lib/xebec/backups/*'
+    on 1 'xctl backups now; xctl cluster backup verify /var/lib/xebec/backups/ --passphrase-file /etc/xebec/backup.passphrase'
 }
 
 reboot_stops_pods_gracefully_and_brings_them_back() {
@@ -236,7 +236,6 @@ remove_second_master() {
 
 second_master_joins_and_leaves() {
     add_second_master
-    on 2 'systemctl start xebec-backup; ls /var/lib/xebec/backups/*'
     remove_second_master
     await_all_answers
 }

@@ -21,6 +21,8 @@ const ALLOWED_USES: &[(&str, &[&str])] = &[
     ("store", &["volumes/volume-records"]),
     // Files travel in the agent's protocol, and to the same targets as a cluster's backup.
     ("volumes", &["node/node-rpc", "store/cluster-backup"]),
+    // It is a part of the master, and writes through the API server.
+    ("volumes/volume-operations", &["control-plane/apiserver", "control-plane/controllers", "store/state"]),
     ("node", &["network", "volumes"]),
     // A master calls agents, and installs packages as they do.
     ("control-plane", &["store", "network", "volumes", "node/node-rpc", "node/package"]),
@@ -46,13 +48,18 @@ const RESTRICTED_CRATES: &[RestrictedCrate] = &[
     },
     RestrictedCrate {
         name: "volume-rules",
-        users: &["controllers", "ctl", "master", "scheduler", "why"],
+        users: &["controllers", "ctl", "master", "scheduler", "volume-operations", "why"],
         reason: "a rule of volumes must not rebuild the API server or the agent; formats go to `volume-records`",
     },
     RestrictedCrate {
         name: "backup-rules",
-        users: &["master"],
+        users: &["volume-operations"],
         reason: "only the leader takes these decisions; the records are in `volume-records`",
+    },
+    RestrictedCrate {
+        name: "volume-operations",
+        users: &["master"],
+        reason: "it depends on the control plane, and the other crates of volumes lie below that",
     },
     RestrictedCrate {
         name: "replication",

@@ -26,7 +26,7 @@ use crate::ApiServer;
 pub use crate::authentication::request_identity::PeerCertificates;
 pub use call_gate::guard;
 pub use history::HistoryService;
-pub use identity::authenticate;
+pub use identity::{authenticate, authorize_admin};
 pub use pods::PodsService;
 pub use resources::ResourcesService;
 

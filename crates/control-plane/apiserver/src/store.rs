@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::object::Object;
 use xebec_history::{HistoryPage, HistoryQuery};
-use xebec_state::{ObjectEntry, State, Transaction, TransactionReply};
+use xebec_state::{Key, ObjectEntry, Operation, State, Transaction, TransactionReply};
 
 pub use majority_contact::MajorityContact;
 
@@ -26,6 +26,11 @@ pub fn decode_entry(entry: &ObjectEntry) -> Option<Object> {
     codec::decode(entry)
         .ok()
         .or_else(|| Some(codec::decode_lossy(entry)).filter(|part| !part.name().is_empty()))
+}
+
+/// Stores a record of the masters, as opposed to an API object.
+pub fn put_json(key: Key, record: &impl serde::Serialize) -> Operation {
+    Operation::Put(key, serde_json::to_vec(record).expect("plain data serializes").into())
 }
 
 /// The replicated store, as seen by one process.

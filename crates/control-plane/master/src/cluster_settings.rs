@@ -16,8 +16,8 @@ use xebec_state::{Key, Operation, Precondition, State, Transaction, TransactionR
 use self::record::{SettingsRecord, unreadable_error};
 use crate::config::{ClusterConfig, MasterConfig};
 use crate::error::MasterError;
-use crate::json_record::put_json;
 use crate::master::MasterContext;
+use xebec_apiserver::store::put_json;
 
 /// The pause between two attempts to store the settings, and between two checks for changes.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);

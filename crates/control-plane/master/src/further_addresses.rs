@@ -14,8 +14,8 @@ use xebec_raft::RaftNode;
 use xebec_state::{Key, Transaction};
 
 use crate::config::MasterConfig;
-use crate::json_record::put_json;
 use crate::master::MasterContext;
+use xebec_apiserver::store::put_json;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Keeps the certificate small on a host with very many addresses.

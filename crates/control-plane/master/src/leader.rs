@@ -30,10 +30,6 @@ mod scheduling;
 mod state_changes;
 pub(crate) mod upgrade_end;
 mod view;
-mod volume_backups;
-mod volume_moves;
-pub(crate) mod volume_restores;
-mod volume_tasks;
 mod wakeups;
 mod work_queue;
 
@@ -53,6 +49,7 @@ use xebec_controllers::{ClusterSettings, Controller, EventRecord};
 use xebec_host::wakeups::next_tick;
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_raft::Leadership;
+use xebec_volume_operations::VolumeTerm;
 
 use crate::agents::returned_nodes::ReturnedNodes;
 use crate::cluster_settings;
@@ -107,7 +104,7 @@ pub(crate) struct LeaderContext {
     pub(crate) duties: LeaderDuties,
     /// The API server, for all reads and writes.
     pub(crate) api: Arc<ApiServer>,
-    /// For the backups and the end of an upgrade, which have records that are no objects.
+    /// For the volumes and the end of an upgrade, which have records that are no objects.
     pub(crate) master: Weak<MasterContext>,
     /// Notified when the loops should look at the state again, see [`wakeups`].
     pub(crate) revisions: watch::Receiver<u64>,
@@ -158,6 +155,20 @@ impl LeaderTerm {
     /// Records an event in the name of its component.
     pub(crate) async fn record(&self, event: EventRecord) {
         self.events.record(&RequestContext::system(event.component, self.number), &event).await;
+    }
+
+    fn for_volumes(&self, master: &MasterContext) -> VolumeTerm {
+        let term = self.clone();
+        VolumeTerm {
+            master: master.volumes.clone(),
+            number: self.number,
+            since: self.since,
+            revisions: self.context.revisions.clone(),
+            record_event: Arc::new(move |event| {
+                let term = term.clone();
+                Box::pin(async move { term.record(event).await })
+            }),
+        }
     }
 }
 
@@ -328,16 +339,10 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
         loops.spawn(until_stopped(stop, acme::run(term.clone())));
         loops.spawn(until_stopped(stop, lease_expiry::run(term.clone())));
         loops.spawn(until_stopped(stop, image_copies::run(term.clone())));
-        let running_backups = volume_tasks::RunningBackups::default();
-        loops.spawn(until_stopped(stop, volume_moves::run(term.clone(), running_backups.clone())));
         loops.spawn(until_stopped(stop, csi_calls::run(term.clone())));
         if let Some(master) = term.context.master.upgrade() {
             loops.spawn(until_stopped(stop, upgrade_end::run(master.clone(), term.number)));
-            loops.spawn(until_stopped(
-                stop,
-                volume_backups::run(term.clone(), master.clone(), running_backups),
-            ));
-            loops.spawn(until_stopped(stop, volume_restores::run(term.clone(), master)));
+            loops.spawn(until_stopped(stop, xebec_volume_operations::lead(term.for_volumes(&master))));
         }
     }
     loops

@@ -59,7 +59,6 @@
 
 mod admin;
 mod agents;
-mod backups;
 mod bootstrap;
 mod cluster_settings;
 pub mod config;
@@ -68,7 +67,6 @@ mod error;
 mod events;
 mod further_addresses;
 mod ingress_rules;
-mod json_record;
 mod leader;
 mod manifests;
 mod master;
@@ -77,6 +75,7 @@ mod pki;
 mod ports;
 mod services;
 mod tokens;
+mod volume_host;
 
 pub use admin::key_rotation::{retire_old_ca, rotate_keys};
 pub use admin::{AdminCredentials, request_admin_credentials, write_kubeconfig};

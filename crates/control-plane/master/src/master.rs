@@ -34,13 +34,13 @@ use xebec_apiserver::store::MajorityContact;
 use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext, SecretSeal};
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_raft::{EncryptionPlan, FeatureLevel, RaftNode};
+use xebec_volume_operations::VolumeMaster;
 
 use crate::admin;
 use crate::agents::dialer::TunnelDialer;
 use crate::agents::heartbeat_reports;
 use crate::agents::liveness::NodeLiveness;
 use crate::agents::node_sessions::NodeSessions;
-use crate::backups::catalog::BackupCatalog;
 use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin, successor};
 use crate::cluster_settings;
 use crate::config::{ClusterConfig, MasterConfig};
@@ -58,6 +58,7 @@ use crate::pki::{ClusterKeys, MasterPort, PkiFiles, PortTls, issue_front_proxy};
 use crate::ports::listen;
 use crate::ports::serve;
 use crate::services::upgrade;
+use crate::volume_host::VolumeHost;
 
 /// How long a leadership transfer may take during shutdown.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -94,8 +95,8 @@ pub(crate) struct MasterContext {
     pub sessions: NodeSessions,
     /// When each node was last heard from.
     pub liveness: NodeLiveness,
-    /// The backups of volumes that it has seen at their target.
-    pub backup_catalog: BackupCatalog,
+    /// Its part in the moves, backups and restores of volumes.
+    pub volumes: Arc<VolumeMaster>,
     /// The threads that hear the nodes.
     pub node_threads: Handle,
     /// Stops all tasks.
@@ -114,7 +115,7 @@ xebec_transport::impl_send_and_sync!(MasterContext {
     files,
     sessions,
     liveness,
-    backup_catalog,
+    volumes,
     node_threads,
     stop
 });
@@ -240,7 +241,13 @@ async fn start(
     let foreign_port = config.envtest.as_ref().map(|envtest| envtest.client_port()).transpose()?;
     let tls = listen::server_config(foreign_port.as_ref().unwrap_or(&client_port))?;
     let saved = (is_saved && renewed.is_some()).then(|| SavedKeys::new(keys.clone(), now));
-    let shared = Arc::new(MasterContext {
+    let shared = Arc::new_cyclic(|master| MasterContext {
+        volumes: Arc::new(VolumeMaster::new(
+            api.clone(),
+            membership.identity.cluster_id.clone(),
+            Box::new(VolumeHost(master.clone())),
+            std::env::var_os("XEBEC_BACKUP_DEFAULTS").map(Into::into),
+        )),
         raft_id: own_id,
         ports: [client_port, peer_port],
         files: membership.files.clone(),
@@ -251,7 +258,6 @@ async fn start(
         sealing_key,
         sessions: NodeSessions::default(),
         liveness: NodeLiveness::default(),
-        backup_catalog: BackupCatalog::default(),
         node_threads: node_threads.clone(),
         stop: stop.clone(),
         config: Arc::new(config),

@@ -1,6 +1,5 @@
 //! The gRPC services of a master, one file each.
 
-mod backups;
 pub(crate) mod cluster;
 mod host;
 mod join_tokens;
@@ -13,7 +12,6 @@ mod sessions;
 mod sleep;
 pub(crate) mod upgrade;
 
-pub(crate) use backups::BackupsService;
 pub(crate) use cluster::ClusterService;
 pub(crate) use host::HostService;
 pub(crate) use metrics::MetricsService;

@@ -19,6 +19,7 @@ pub mod listing;
 pub mod newest_copy;
 pub mod pruning;
 pub mod restore_group;
+pub mod restore_step;
 pub mod retention;
 pub mod schedule;
 pub mod target_writer;

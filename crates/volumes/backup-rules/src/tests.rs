@@ -56,12 +56,12 @@ fn each_rule_is_needed() {
         format!("{rule:?}: {:?}\n", violation.unwrap_or_else(|| panic!("nothing needs {rule:?}")).0)
     };
     expect![[r#"
-        NameIsNoIdentity: PodStartsOnOtherData
-        UndoKeepsOrigin: PodStartsOnTwoInstants
+        NameIsNoIdentity: LastGoodBackupExpires
+        UndoKeepsOrigin: PodStartsOnOlderCopy
         ClockIsNoOrder: PodStartsOnOlderCopy
         CheckFirst: DamagedBackupIsListedAsGood
         LostBackupIsRepeated: UnprotectedClaimIsHealthy
-        SoundGoesFirst: LastGoodBackupExpires
+        SoundGoesFirst: PodStartsOnTwoInstants
         OneWriter: SecondWriter
         OtherClusterIsForeign: PodStartsOnOtherData
         FirstBackupAtOnce: FirstBackupIsLate

@@ -1,5 +1,5 @@
 //! The control plane's decisions about volumes: what a built-in class can give, where a volume or its copy fits, which
-//! volumes belong together, and what is backed up.
+//! volumes belong together, how one moves, and what is backed up.
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
 //!
@@ -11,6 +11,7 @@ pub mod backup_policy;
 pub mod binding;
 pub mod copy_placement;
 pub mod disk_room;
+pub mod move_step;
 pub mod sleeping_pods;
 pub mod unmet_demand;
 pub mod volume_group;

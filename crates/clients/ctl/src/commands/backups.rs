@@ -12,8 +12,8 @@ use xebec_cluster_backup::s3::VARIABLES;
 use xebec_json::json;
 use xebec_rpc::v1::backups_client::BackupsClient;
 use xebec_rpc::v1::{
-    BackupOverview, BackupRetention, DescribeBackupsRequest, DisableBackupsRequest, EnableBackupsRequest,
-    PruneBackupsRequest, StartAllBackupsRequest, TakeOverBackupsRequest,
+    BackupOverview, BackupRetention, DefaultBackups, DescribeBackupsRequest, DisableBackupsRequest,
+    EnableBackupsRequest, PruneBackupsRequest, StartAllBackupsRequest, TakeOverBackupsRequest,
 };
 
 use super::cluster::passphrase::PassphraseArgs;
@@ -176,7 +176,7 @@ async fn wait_while(
 ) -> Result<BackupOverview> {
     let progress = out.progress();
     while is_pending(&overview) {
-        ensure!(overview.is_enabled, "backups were disabled meanwhile");
+        ensure!(overview.is_enabled || overview.default_backups.is_some(), "backups were disabled meanwhile");
         progress.show(activity);
         sleep(POLL_INTERVAL).await;
         overview = describe(session).await?;
@@ -191,21 +191,45 @@ fn show_status(overview: &BackupOverview, format: &FormatArgs, out: &mut Output)
     };
     let BackupRetention { last, daily, weekly, monthly } = overview.retention.unwrap_or_default();
     // Unchecked keys: the output of this command.
+    let default = (overview.default_backups.as_ref())
+        .map(|it| json!({"target": it.target, "schedule": it.schedule, "savedAt": it.saved_at}));
+    // Unchecked keys: the output of this command.
     let value = json!({
         "target": overview.target, "enabled": overview.is_enabled, "schedule": overview.schedule,
         "retention": {"last": last, "daily": daily, "weekly": weekly, "monthly": monthly},
         "readBackDays": overview.read_back_days, "readOnlyCause": overview.read_only_cause,
         "objectsSavedAt": overview.objects_saved_at, "prunedAt": overview.pruned_at,
         "claims": overview.claims, "dueClaims": overview.due_claims, "unprotectedClaims": overview.unprotected_claims,
-        "damagedBackups": overview.damaged_backups, "problems": overview.problems,
+        "damagedBackups": overview.damaged_backups, "problems": overview.problems, "defaultBackups": default,
     });
     print_value(&value, format, out).map(|()| ExitCode::SUCCESS)
 }
 
+fn print_default_status(
+    overview: &BackupOverview,
+    default: &DefaultBackups,
+    out: &mut Output,
+) -> Result<ExitCode> {
+    out.line(format!("target    {}", default.target))?;
+    out.line(format!("schedule  {}, of the objects only", default.schedule))?;
+    out.line(format!("claims    {}, of which {} unprotected", overview.claims, overview.unprotected_claims))?;
+    out.line(format!("objects   {}", or_never(&default.saved_at)))?;
+    out.lines(overview.problems.iter().map(|problem| format!("problem   {problem}")))?;
+    out.note("This is the default setting. `xctl backups enable TARGET` protects the claims too.")?;
+    let is_well = overview.problems.is_empty() && overview.unprotected_claims == 0;
+    Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn or_never(time: &str) -> &str {
+    if time.is_empty() { "never" } else { time }
+}
+
 fn print_status(overview: &BackupOverview, out: &mut Output) -> Result<ExitCode> {
+    if let Some(default) = &overview.default_backups {
+        return print_default_status(overview, default, out);
+    }
     ensure!(!overview.target.is_empty(), "backups are not enabled: run `xctl backups enable TARGET`");
     let BackupRetention { last, daily, weekly, monthly } = overview.retention.unwrap_or_default();
-    let or_never = |time: &str| if time.is_empty() { "never".to_owned() } else { time.to_owned() };
     let unprotected = match overview.unprotected_claims {
         0 => String::new(),
         count => format!(" and {count} unprotected"),

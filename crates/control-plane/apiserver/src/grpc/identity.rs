@@ -29,6 +29,25 @@ pub fn authenticate<T>(server: &ApiServer, request: &Request<T>) -> Result<Reque
     request_identity::authenticate(server.authentication(), request.extensions(), headers, timeout(headers))
 }
 
+/// Like [`authenticate`], but only for the cluster's administrators.
+///
+/// # Errors
+/// Also `Forbidden`, logged. It names the `action`.
+pub fn authorize_admin<T>(
+    server: &ApiServer,
+    request: &Request<T>,
+    action: &str,
+) -> Result<RequestContext, ApiError> {
+    let context = authenticate(server, request)?;
+    if context.user.is_in("system:masters") {
+        return Ok(context);
+    }
+    let message =
+        format!("User {:?} may not {action}: only members of system:masters may", context.user.name);
+    tracing::warn!("refused: {message}");
+    Err(ApiError::new(Reason::Forbidden, message))
+}
+
 /// The time for processing the request. The client's deadline started earlier, so part of it is
 /// reserved for the response: otherwise the client would not receive the error.
 pub(super) fn timeout(headers: &HeaderMap) -> Option<Duration> {

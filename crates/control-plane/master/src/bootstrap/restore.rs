@@ -18,11 +18,9 @@ use xebec_state::{Key, State, Transaction};
 
 use super::{member_from_config, random_id, successor, write_founder_files};
 use crate::admin;
-use crate::backups::restored_state;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
-use crate::leader::volume_restores::new_order_id;
-use crate::pki::{ClusterKeys, PkiFiles, set_cluster_id};
+use crate::pki::{ClusterKeys, PkiFiles, set_cluster_id, stored_cluster_id};
 use crate::services::upgrade::UpgradeCountdown;
 
 /// How long another master may take for a TLS handshake.
@@ -67,7 +65,7 @@ async fn install_archive(
 
     let identity = Identity::new(random_id(), &uuid::Uuid::new_v4().to_string());
     let epoch = revision_bound(state.revision() + 1, taken_at_us, now.as_microsecond());
-    let operations = restored_state::plan_changes(&state, &new_order_id());
+    let operations = xebec_volume_operations::plan_restored_state(&state, stored_cluster_id(&state));
     if !operations.is_empty() {
         state.apply(&Transaction { operations, ..Transaction::default() }, 0);
     }

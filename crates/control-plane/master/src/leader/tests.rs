@@ -7,7 +7,6 @@ mod lost_events;
 mod preemption;
 mod reconciled_kinds;
 mod slow_webhooks;
-mod volume_moves;
 mod volume_scheduling;
 
 use std::sync::Arc;

@@ -12,7 +12,6 @@ use xebec_raft::StoreStatistics;
 
 use super::{MasterContext, volume_metrics};
 use crate::admin::kubeconfig_expires_at;
-use crate::backups::survey::overview;
 use crate::pki::expires_at;
 use crate::services::cluster::last_backup_time;
 
@@ -35,7 +34,7 @@ impl Collector for StoreMetrics {
             master.node.statistics();
         let leadership = master.node.leadership().borrow().clone();
         let state = master.node.state();
-        let backups = overview(&state, master.now());
+        let backups = xebec_volume_operations::overview(&state, master.now());
         let mut add = |name: &str, help: &str, metric: &dyn EncodeMetric| {
             metric.encode(encoder.encode_descriptor(name, help, None, metric.metric_type())?)
         };

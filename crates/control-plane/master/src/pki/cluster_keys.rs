@@ -14,8 +14,8 @@ use xebec_state::{Key, Operation, Precondition, State, Transaction};
 
 use super::rotation::{KeyRotation, RotationStep};
 use crate::error::MasterError;
-use crate::json_record::put_json;
 use crate::pki::{CertificateAuthority, MasterPort, SealingKey};
+use xebec_apiserver::store::put_json;
 
 const KEYS_RESOURCE: &str = "xebec/keys";
 /// The records of the CA and of the token key. A record keeps the name under which it was sealed when it moves.

@@ -22,7 +22,7 @@ use super::cluster_keys::{
 };
 use super::{CertificateAuthority, SealingKey};
 use crate::error::MasterError;
-use crate::json_record::put_json;
+use xebec_apiserver::store::put_json;
 
 const RECORD: &str = "rotation";
 /// The longest wait after [`RotationStep::Trust`].

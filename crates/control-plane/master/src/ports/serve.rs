@@ -19,7 +19,7 @@ use crate::ports::connections::{self, ClientRoutes, MAX_STREAMS};
 use crate::ports::ready_gate::ReadyGate;
 use crate::ports::{epoch_gate, listen};
 use crate::services::{
-    BackupsService, ClusterService, HostService, MetricsService, NodesService, SessionsService, SleepService,
+    ClusterService, HostService, MetricsService, NodesService, SessionsService, SleepService,
 };
 
 /// How long answers to other masters may take during shutdown. Their connections never end by themselves.
@@ -58,7 +58,9 @@ pub(crate) async fn serve_clients(incoming: listen::Incoming, shared: Arc<Master
         .add_service(v1::metrics_server::MetricsServer::new(MetricsService(shared.clone())))
         .add_service(v1::sleep_server::SleepServer::new(SleepService(shared.clone())))
         .add_service(reflection)
-        .add_service(v1::backups_server::BackupsServer::new(BackupsService(shared.clone())))
+        .add_service(v1::backups_server::BackupsServer::new(xebec_volume_operations::BackupsService(
+            shared.volumes.clone(),
+        )))
         .add_service(v1::cluster_server::ClusterServer::new(ClusterService(shared.clone())))
         .add_service(v1::nodes_server::NodesServer::new(NodesService(shared.clone())));
     let rest = rest::router(shared.api.clone());

@@ -10,14 +10,14 @@ use std::sync::Arc;
 use tonic::{Request, Response, Status};
 use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_apiserver::RequestContext;
-use xebec_apiserver::grpc::authenticate;
+use xebec_apiserver::grpc::{authenticate, authorize_admin};
 use xebec_raft::{FeatureLevel, ProposeError};
 use xebec_rpc::v1;
 use xebec_transport::error::to_status;
+use xebec_volume_operations::overview;
 
 pub(crate) use self::backup::last_backup_time;
 use super::upgrade;
-use crate::backups::survey::overview;
 use crate::config::ClusterConfig;
 use crate::master::MasterContext;
 use crate::pki::{CertificateAuthority, MasterPort};
@@ -33,14 +33,7 @@ impl MasterContext {
         request: &Request<T>,
         action: &str,
     ) -> Result<RequestContext, Status> {
-        let context = authenticate(&self.api, request).map_err(|error| to_status(&error))?;
-        if context.user.is_in("system:masters") {
-            return Ok(context);
-        }
-        let message =
-            format!("User {:?} may not {action}: only members of system:masters may", context.user.name);
-        tracing::warn!("refused: {message}");
-        Err(to_status(&ApiError::new(Reason::Forbidden, message)))
+        authorize_admin(&self.api, request, action).map_err(|error| to_status(&error))
     }
 }
 

@@ -10,9 +10,9 @@ use xebec_rpc::v1::revoke_certificate_request::Subject;
 use xebec_state::{Operation, Transaction};
 
 use super::cluster::api_error;
-use crate::json_record::put_json;
 use crate::master::MasterContext;
 use crate::pki::{CertificateAuthority, MASTERS_GROUP, MasterPort, certificate_der, pem_certificates};
+use xebec_apiserver::store::put_json;
 
 /// No certificate of a user is valid for longer, so an older revocation has no effect.
 const RETENTION: SignedDuration = SignedDuration::from_hours(24 * 367);

@@ -8,10 +8,10 @@ use xebec_state::State;
 
 use super::encryption::IsolatedMaster;
 use super::*;
-use crate::json_record::put_json;
 use crate::leader::upgrade_end::UpgradeWatch;
 use crate::services::ClusterService;
 use crate::services::upgrade::UpgradeCountdown;
+use xebec_apiserver::store::put_json;
 
 const OWN: &str = env!("CARGO_PKG_VERSION");
 const EARLIER: &str = "0.3.0";

@@ -100,7 +100,7 @@ mod tests {
     use xebec_state::{Key, Transaction};
 
     use super::*;
-    use crate::json_record::put_json;
+    use xebec_apiserver::store::put_json;
 
     const OWN: &str = env!("CARGO_PKG_VERSION");
     const EARLIER: &str = "0.3.0-dev";

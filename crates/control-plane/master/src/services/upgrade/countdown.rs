@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use xebec_raft::FeatureLevel;
 use xebec_state::{Key, Operation, State, Transaction};
 
-use crate::json_record::put_json;
+use xebec_apiserver::store::put_json;
 
 const WEEK: SignedDuration = SignedDuration::from_hours(7 * 24);
 /// How long a leader must itself have seen all hosts upgraded. A master that has just come from an earlier release needs
