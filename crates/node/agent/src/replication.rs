@@ -16,6 +16,7 @@ mod drbd;
 mod driver;
 pub(crate) mod host_support;
 mod links;
+mod marked_blocks;
 mod node_copy;
 mod observed_copy;
 mod pacing;

@@ -198,7 +198,7 @@ impl ExpectedCopies {
             record: stored.record,
             members,
             is_failover: stored.is_failover,
-            comparison: stored.comparison,
+            comparison: stored.comparison.clone(),
         };
         assert_eq!(&read, self);
         assert_eq!(serde_json::to_string(&stored).ok().as_deref(), volume.annotation(REPLICATION));

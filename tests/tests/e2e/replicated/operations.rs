@@ -132,9 +132,28 @@ fn a_spoiled_block_is_reported_and_repaired(cluster: &mut GuestCluster) {
     let [_, secondary] = wait_for_current_copies(cluster, volume.name);
     let disk = format!("$(losetup -nO NAME -j {})", secondary.image);
     let spoil = format!("dd if=/dev/urandom of={disk} bs=4096 seek=4000 count=1 oflag=direct");
+    let guest = cluster.guest(&secondary.node);
+
+    // A false alarm: DRBD marks a block that is equal by the time of the report.
+    let minor = secondary.device.trim_start_matches("/dev/drbd");
+    let mark = format!(
+        "dd if={disk} of=/tmp/block bs=4096 skip=4000 count=1 iflag=direct && {spoil} \
+         && /lib/drbd/drbdsetup-84 verify {minor} --start=0"
+    );
+    guest.run(&mark).expect("the block is spoiled");
+    let is_marked = format!("grep -A1 '{minor}: cs:Connected' /proc/drbd | grep 'oos:4$'");
+    eventually("the mark", GUEST_TIMEOUT, || guest.run(&is_marked));
+    guest.run(&format!("dd if=/tmp/block of={disk} bs=4096 seek=4000 oflag=direct")).expect("it is put back");
+    assert!(cluster.expect_xctl("volume compare compared").contains("has equal copies"));
+
     cluster.guest(&secondary.node).run(&spoil).expect("the block is written");
     let failure = cluster.xctl("volume compare compared").expect_err("they differ");
     assert!(failure.to_string().contains("differed in 4.00 KiB"), "{failure}");
+    let saved = secondary.image.replace("disk.img", "differing-blocks.img");
+    let is_saved = format!(
+        "dd if={disk} of=/tmp/block bs=4096 skip=4000 count=1 iflag=direct && tail -c 4096 {saved} | cmp - /tmp/block"
+    );
+    cluster.guest(&secondary.node).run(&is_saved).expect("the secondary's block is saved");
     let metrics = cluster.masters.kubectl().run(&["get", "--raw=/metrics"]).expect("served");
     assert!(metrics.contains(r#"persistentvolumeclaim="compared"} 4096"#), "{metrics}");
     let repair = "volume compare -n default compared --repair";

@@ -35,7 +35,7 @@ pub(super) fn of_volume(volume: &Object) -> Markup {
                     @if !member.report.error.is_empty() { " " small { (member.report.error) } }
                 } }
             }
-            div { dt { "LAST COMPARISON" } dd { (describe_comparison(stored.comparison)) } }
+            div { dt { "LAST COMPARISON" } dd { (describe_comparison(&stored.comparison)) } }
         } }
     }
 }
@@ -48,7 +48,7 @@ fn choose_tone(state: CopyState) -> Tone {
     }
 }
 
-fn describe_comparison(comparison: CopyComparison) -> String {
+fn describe_comparison(comparison: &CopyComparison) -> String {
     match (comparison.finished_at, comparison.differing_bytes >> 10) {
         (None, _) => "none yet".to_owned(),
         (Some(time), 0) => format!("equal at {time:.0}"),

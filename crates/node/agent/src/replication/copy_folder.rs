@@ -3,6 +3,7 @@
 //! ```text
 //!   disk.img    ext4 from its first byte, as in a local disk, and DRBD's metadata at its end
 //!   copy.json   the copy's identity
+//!   differing-blocks.img   this copy's side of what a comparison has found, until the repair
 //! ```
 //!
 //! A blank copy gets its identity before its image, and loses it after that. So an image without an identity has a whole
@@ -24,6 +25,7 @@ use crate::replicated_devices::{CopyIdentity, ReplicatedDevice};
 /// The TCP ports of copies, which are also the minor numbers of their devices.
 pub(super) const NUMBERS: Range<u16> = 17_000..18_000;
 const IDENTITY_FILE: &str = "copy.json";
+const DIFFERING_FILE: &str = "differing-blocks.img";
 /// DRBD's superblock is the last block of the image.
 const SUPERBLOCK_BYTES: usize = 4096;
 
@@ -34,6 +36,10 @@ pub(super) struct CopyFolder {
 impl CopyFolder {
     pub(super) fn image(&self) -> PathBuf {
         self.path.join(IMAGE_FILE)
+    }
+
+    pub(super) fn differing_blocks(&self) -> PathBuf {
+        self.path.join(DIFFERING_FILE)
     }
 
     /// `None` if the folder is no copy of this volume. A file that cannot be read is an error.

@@ -80,6 +80,11 @@ pub(super) async fn load_module() -> io::Result<()> {
         command.arg("drbd");
         host_program::run(command, 0).await?;
     }
+    if !KernelStatus::read()?.is_some_and(|status| status.is_version_84()) {
+        return Err(io::Error::other(
+            "the module drbd is not of version 8.4: use the one of the kernel's package",
+        ));
+    }
     fs::write(HELPER_PARAMETER, "/bin/true")
 }
 

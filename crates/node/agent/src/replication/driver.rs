@@ -1,5 +1,6 @@
 //! The loop of one copy: read the record and then the device, decide, and take that one step.
 
+mod comparison;
 mod upkeep;
 
 use std::sync::Arc;

@@ -11,6 +11,7 @@ use crate::node::kernel::kernel_release;
 
 /// Where administrators describe their resources.
 const RESOURCE_FOLDER: &str = "/etc/drbd.d";
+const KERNEL_MODULE_FOLDER: &str = "kernel/drivers/block/drbd";
 
 /// Whether this host can have copies of replicated volumes.
 #[must_use]
@@ -35,5 +36,26 @@ pub fn find() -> ReplicationSupport {
 }
 
 fn has_module() -> bool {
-    Path::new("/lib/modules").join(kernel_release()).join("kernel/drivers/block/drbd").exists()
+    let modules = Path::new("/lib/modules").join(kernel_release());
+    modules.join(KERNEL_MODULE_FOLDER).exists()
+        && !is_overridden(&fs::read_to_string(modules.join("modules.dep")).unwrap_or_default())
+}
+
+/// DRBD 9 is installed beside the kernel's own module, and `modprobe` then loads that one.
+fn is_overridden(dependencies: &str) -> bool {
+    let mut modules = dependencies.lines().filter_map(|line| Some(line.split_once(':')?.0));
+    modules.any(|path| path.contains("/drbd.ko") && !path.starts_with(KERNEL_MODULE_FOLDER))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_module_from_outside_the_kernel_overrides_its_own() {
+        assert!(!is_overridden(
+            "kernel/drivers/block/drbd/drbd.ko.xz: kernel/lib/lru_cache.ko.xz\nupdates/zfs.ko:\n"
+        ));
+        assert!(is_overridden("kernel/lib/lru_cache.ko:\nupdates/dkms/drbd.ko: kernel/lib/lru_cache.ko\n"));
+    }
 }

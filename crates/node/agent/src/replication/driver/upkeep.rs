@@ -1,14 +1,11 @@
 //! What a driver does while the state machine waits: it grows the copy, compares it with its peer, and reports.
 
-use jiff::Timestamp;
 use tokio::time::Instant;
-use xebec_model::object::metadata::CREATION_TIMESTAMP;
-use xebec_replication::{CopyCommand, DeviceRole};
-use xebec_volume_records::replication::{ComparisonTask, CopyComparison, CopyWait};
+use xebec_replication::CopyCommand;
+use xebec_volume_records::replication::CopyWait;
 
 use super::{AfterStep, BUSY_INTERVAL, CopyDriver, IDLE_INTERVAL};
 use crate::pod::volumes::local_disk::size_bytes;
-use crate::replication::drbd::KernelStatus;
 use crate::replication::node_copy::{CopyError, NodeCopy};
 use crate::replication::observed_copy::ObservedCopy;
 
@@ -46,60 +43,6 @@ impl CopyDriver {
             }
         }
         Ok(AfterStep::WaitUntil(until))
-    }
-
-    /// Returns whether it has taken a step.
-    async fn compare(&mut self, copy: &NodeCopy<'_>, seen: &ObservedCopy) -> Result<bool, CopyError> {
-        let Some((device, kernel)) = &seen.attached else { return Ok(false) };
-        if kernel.transfer.is_some() || !kernel.status.is_in_sync() {
-            return Ok(false);
-        }
-        let comparison = seen.stored.comparison;
-        let now = Timestamp::now();
-        // DRBD ends a comparison without a word when the link breaks.
-        if let Some(start) = self.comparison_start
-            && kernel.read.has_grown_by(start, device.size_bytes()?)
-        {
-            tracing::info!(
-                volume = self.name,
-                differing_bytes = kernel.marked_bytes,
-                "compared the copies of a volume"
-            );
-            if self.store_comparison(seen, comparison.with_result(kernel.marked_bytes, now)).await? {
-                self.comparison_start = None;
-            }
-            return Ok(true);
-        }
-        let created_at = CREATION_TIMESTAMP.find(&seen.volume).unwrap_or_default();
-        match (comparison.find_due_task(created_at, now), kernel.status.role) {
-            (Some(ComparisonTask::Repair), DeviceRole::Primary) if kernel.marked_bytes > 0 => {
-                Box::pin(copy.run(CopyCommand::Disconnect, &seen.volume, seen.peer())).await?;
-            }
-            (Some(ComparisonTask::Repair), DeviceRole::Primary) => {
-                self.store_comparison(seen, comparison.with_repair_done()).await?;
-            }
-            // The volumes of a node share its disk.
-            (Some(ComparisonTask::Compare), DeviceRole::Secondary)
-                if !KernelStatus::read()?.is_some_and(|status| status.has_comparison()) =>
-            {
-                copy.resource()?.start_comparison().await?;
-                self.comparison_start = Some(kernel.read);
-            }
-            _ => return Ok(false),
-        }
-        Ok(true)
-    }
-
-    async fn store_comparison(
-        &mut self,
-        seen: &ObservedCopy,
-        comparison: CopyComparison,
-    ) -> Result<bool, CopyError> {
-        let mut stored = seen.stored.clone();
-        stored.comparison = comparison;
-        let mut volume = (*seen.volume).clone();
-        stored.set(&mut volume);
-        self.update(&volume).await
     }
 }
 
