@@ -50,5 +50,6 @@ pub mod suite;
 pub mod suite_program;
 pub mod sync_ledger;
 pub mod terminal;
+pub mod unreliable_proxy;
 pub mod waiting;
 pub mod xctl;

@@ -168,7 +168,7 @@ fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &Resu
                 faults::run_schedules(dirs, binary, subject, &Vec::from_iter(0..count), journal)
             };
             let masters = run_seeds(FaultSubject::Masters, 4);
-            let clusters = run_seeds(FaultSubject::Cluster, 18);
+            let clusters = run_seeds(FaultSubject::Cluster, 21);
             power_losses.and(model).and(masters).and(clusters)
         }
         CheckPart::Conformance => conformance::run(&ConformanceArgs::whole_suite(binary), journal),

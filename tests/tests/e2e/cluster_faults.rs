@@ -34,7 +34,7 @@ use xebec_tests::{suite, test_cases};
 use backup_target::BackupTarget;
 use cluster::FaultCluster;
 use observer::ClusterObserver;
-use schedule::{ClusterEvent, FaultSchedule, TargetFault};
+use schedule::{ClusterEvent, FaultSchedule};
 
 const SEED: u64 = 0;
 
@@ -49,8 +49,7 @@ fn users_lose_nothing_under_two_overlapping_events(cluster: &FaultCluster) {
 
     let observer = ClusterObserver::default();
     let is_over = AtomicBool::new(false);
-    let will_be_slow = schedule.has(&ClusterEvent::BrokenTarget(TargetFault::Slow));
-    let target = schedule.has_backups().then(|| BackupTarget::create(cluster, will_be_slow));
+    let target = schedule.has_backups().then(|| BackupTarget::create(cluster, schedule.find_target_fault()));
     let mut verdicts = Vec::new();
     let outcome = thread::scope(|scope| -> Result<Vec<String>> {
         let _stop = StopOnDrop(&is_over);

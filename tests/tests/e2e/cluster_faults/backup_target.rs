@@ -1,16 +1,18 @@
 //! The target of the shop's backups, what can go wrong with it, and what restic finds there.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
+use walkdir::WalkDir;
 use xebec_json::Value;
 use xebec_tests::demo_hosts::BRIDGE;
 use xebec_tests::s3_server::S3Server;
 use xebec_tests::small_disk::SmallDisk;
+use xebec_tests::unreliable_proxy::UnreliableProxy;
 
 use super::cluster::{FaultCluster, repeat, try_run};
 use super::narrate;
@@ -18,17 +20,19 @@ use super::overlap::EventRun;
 use super::schedule::TargetFault;
 
 const BUCKET: &str = "hold";
-/// A slow target works for one round after this many.
+/// A slow target works for one round after this many, and one that loses files loses the next.
 const STALLED_ROUNDS: usize = 4;
 
 pub(crate) struct BackupTarget {
     place: TargetPlace,
     passphrase: PathBuf,
+    pub(crate) will_lose_files: bool,
 }
 
 enum TargetPlace {
     Folder(SmallDisk),
-    Bucket(S3Server),
+    /// The cluster uses the proxy, and restic the server.
+    Bucket(S3Server, UnreliableProxy),
 }
 
 /// A backup of the database's claim.
@@ -39,16 +43,18 @@ pub(crate) struct SavedRows {
 }
 
 impl BackupTarget {
-    /// Only a server can be slow, and only a folder can be full or vanish.
-    pub(crate) fn create(cluster: &FaultCluster, will_be_slow: bool) -> Self {
+    /// Only a server can be slow or unreliable, and the other faults need a folder.
+    pub(crate) fn create(cluster: &FaultCluster, fault: Option<TargetFault>) -> Self {
         let passphrase = cluster.dir.join("target-passphrase");
         fs::write(&passphrase, "a passphrase for the volumes").expect("written");
-        let place = if will_be_slow {
-            TargetPlace::Bucket(S3Server::start_at(BRIDGE, BUCKET))
+        let place = if matches!(fault, Some(TargetFault::Slow | TargetFault::Unreliable)) {
+            let server = S3Server::start_at(BRIDGE, BUCKET);
+            let proxy = UnreliableProxy::start(&server.url);
+            TargetPlace::Bucket(server, proxy)
         } else {
             TargetPlace::Folder(SmallDisk::mount(256))
         };
-        Self { place, passphrase }
+        Self { place, passphrase, will_lose_files: fault == Some(TargetFault::LosesFiles) }
     }
 
     /// Returns when the claim has a backup. From then on, one is nearly always under way. All of them are kept for
@@ -56,7 +62,7 @@ impl BackupTarget {
     pub(crate) fn enable(&self, cluster: &FaultCluster, will_be_pruned: bool) -> Result<()> {
         let target = match &self.place {
             TargetPlace::Folder(disk) => disk.path().join("target").display().to_string(),
-            TargetPlace::Bucket(_) => format!("s3://{BUCKET}/"),
+            TargetPlace::Bucket(..) => format!("s3://{BUCKET}/"),
         };
         repeat("xctl backups enable", || {
             let mut command = cluster.xctl().command(&["backups", "enable", &target, "--schedule=@every 3s"]);
@@ -89,13 +95,31 @@ impl BackupTarget {
                     Ok(fs::rename(&away, &folder)?)
                 })?;
             }
-            (TargetFault::Slow, TargetPlace::Bucket(server)) => run.hold_and_repeat(|| {
+            (TargetFault::Slow, TargetPlace::Bucket(server, _)) => run.hold_and_repeat(|| {
                 server.signal(Signal::SIGSTOP);
                 run.pair.observer.wait_for_rounds(STALLED_ROUNDS);
                 server.signal(Signal::SIGCONT);
                 run.pair.observer.wait_for_rounds(1);
                 Ok(())
             }),
+            (TargetFault::Unreliable, TargetPlace::Bucket(_, proxy)) => {
+                proxy.set_failing(true);
+                run.hold();
+                repeat("a refusal and a cut", || {
+                    ensure!(matches!(proxy.count_faults(), (1.., 1..)));
+                    Ok(())
+                })?;
+                proxy.set_failing(false);
+            }
+            (TargetFault::LosesFiles, TargetPlace::Folder(disk)) => {
+                let mut folders = ["data", "data", "index", "snapshots"].into_iter().cycle();
+                run.hold_and_repeat(|| {
+                    run.pair.observer.wait_for_rounds(STALLED_ROUNDS);
+                    lose_newest_file(
+                        &disk.path().join("target/volumes").join(folders.next().expect("they repeat")),
+                    )
+                });
+            }
             _ => unreachable!("the target was chosen for the fault"),
         }
         narrate(&format!("ends: {fault:?} target"));
@@ -114,8 +138,10 @@ impl BackupTarget {
         Ok(())
     }
 
-    pub(crate) fn read_all(&self) -> Result<Vec<SavedRows>> {
-        self.list_snapshots()?.iter().map(|snapshot| self.read_rows(snapshot)).collect()
+    pub(crate) fn read_all_but(&self, damaged_ids: &[String]) -> Result<Vec<SavedRows>> {
+        let mut snapshots = self.list_snapshots()?;
+        snapshots.retain(|snapshot| !damaged_ids.iter().any(|id| snapshot["id"] == id.as_str()));
+        snapshots.iter().map(|snapshot| self.read_rows(snapshot)).collect()
     }
 
     /// The oldest first.
@@ -134,7 +160,7 @@ impl BackupTarget {
     fn restic(&self, arguments: &[&str]) -> Result<String> {
         let repository = match &self.place {
             TargetPlace::Folder(disk) => disk.path().join("target/volumes").display().to_string(),
-            TargetPlace::Bucket(server) => format!("s3:{}/{BUCKET}/volumes", server.url),
+            TargetPlace::Bucket(server, _) => format!("s3:{}/{BUCKET}/volumes", server.url),
         };
         let mut restic = Command::new("restic");
         restic
@@ -146,12 +172,20 @@ impl BackupTarget {
     }
 
     fn with_access<'a>(&self, command: &'a mut Command) -> &'a mut Command {
-        if let TargetPlace::Bucket(server) = &self.place {
-            command.env("AWS_ENDPOINT_URL", &server.url);
+        if let TargetPlace::Bucket(_, proxy) = &self.place {
+            command.env("AWS_ENDPOINT_URL", &proxy.url);
             command.env("AWS_ACCESS_KEY_ID", "key").env("AWS_SECRET_ACCESS_KEY", "secret");
         }
         command
     }
+}
+
+fn lose_newest_file(folder: &Path) -> Result<()> {
+    let files = WalkDir::new(folder).into_iter().flatten().filter(|entry| entry.file_type().is_file());
+    let newest = files.max_by_key(|file| file.metadata().ok().and_then(|it| it.modified().ok()));
+    let newest = newest.context("it has no file")?;
+    narrate(&format!("the target loses {}", newest.path().display()));
+    Ok(fs::remove_file(newest.path())?)
 }
 
 fn wait_for_problem(cluster: &FaultCluster) -> Result<()> {

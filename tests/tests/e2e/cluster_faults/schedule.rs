@@ -41,6 +41,9 @@ pub(crate) enum TargetFault {
     Full,
     Slow,
     Vanished,
+    /// It answers with 503, and cuts bodies off.
+    Unreliable,
+    LosesFiles,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,6 +102,13 @@ impl FaultSchedule {
         self.first.event == *event || self.second.event == *event
     }
 
+    pub(crate) fn find_target_fault(&self) -> Option<TargetFault> {
+        [&self.first.event, &self.second.event].into_iter().find_map(|event| match event {
+            ClusterEvent::BrokenTarget(fault) => Some(*fault),
+            _ => None,
+        })
+    }
+
     pub(crate) fn has_backups(&self) -> bool {
         self.first.event.concerns_volumes() || self.second.event.concerns_volumes()
     }
@@ -126,6 +136,9 @@ fn known_pair(seed: u64) -> Option<[ClusterEvent; 2]> {
         9 => [ClusterEvent::VolumeMoves, ClusterEvent::Kill(VictimProcess::Service(HostRole::DatabaseNode))],
         10 => [ClusterEvent::Prunings, ClusterEvent::Freeze(leader)],
         11 => [ClusterEvent::VolumeRestores, ClusterEvent::PowerLoss(HostRole::DatabaseNode)],
+        12 => [ClusterEvent::BrokenTarget(TargetFault::Unreliable), ClusterEvent::VolumeRestores],
+        13 => [ClusterEvent::BrokenTarget(TargetFault::LosesFiles), ClusterEvent::Prunings],
+        14 => [ClusterEvent::VolumeMoves, ClusterEvent::Restore { deletes_claim: false }],
         _ => return None,
     })
 }
@@ -161,10 +174,10 @@ fn suits_volumes(event: &ClusterEvent, other: &ClusterEvent) -> bool {
     match other {
         // With backups, a deleted claim would be filled with fewer rows.
         ClusterEvent::Restore { deletes_claim: true } => !event.concerns_volumes(),
-        // Going back to before a move or a restore brings the earlier data back, as the manual says.
-        ClusterEvent::Restore { .. } | ClusterEvent::Recover { .. } => {
-            !matches!(event, ClusterEvent::VolumeMoves | ClusterEvent::VolumeRestores)
-        }
+        // The judge cannot tell whether an interrupted restore of the claim has been carried out, or which backup is lost.
+        ClusterEvent::Restore { .. }
+        | ClusterEvent::Recover { .. }
+        | ClusterEvent::BrokenTarget(TargetFault::LosesFiles) => *event != ClusterEvent::VolumeRestores,
         _ => true,
     }
 }
@@ -188,7 +201,13 @@ fn draw_event(random: &mut StdRng) -> ClusterEvent {
         17 => ClusterEvent::Undo,
         18..20 => ClusterEvent::BrokenTarget(pick(
             random,
-            &[TargetFault::Full, TargetFault::Slow, TargetFault::Vanished],
+            &[
+                TargetFault::Full,
+                TargetFault::Slow,
+                TargetFault::Vanished,
+                TargetFault::Unreliable,
+                TargetFault::LosesFiles,
+            ],
         )),
         20 => ClusterEvent::Prunings,
         21 => ClusterEvent::VolumeRestores,

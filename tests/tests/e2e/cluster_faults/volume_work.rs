@@ -73,15 +73,38 @@ pub(crate) fn judge_volume(cluster: &FaultCluster, target: &BackupTarget) -> Res
     let folders = listing["folders"].as_array().context("it lists no folders")?;
     let bound = folders.iter().filter(|folder| folder["state"] == "Bound").count();
     ensure!(bound == 1, "the claim has {bound} valid copies: {listing:#}");
+    let backups = if target.will_lose_files {
+        read_good_backups(cluster, target)?
+    } else {
+        read_all_backups(cluster, target)?
+    };
+    let witness = cluster.read_witness("rows");
+    Ok(backups.iter().filter_map(|backup| judge::judge_backup(&witness, backup)).collect())
+}
+
+fn read_all_backups(cluster: &FaultCluster, target: &BackupTarget) -> Result<Vec<SavedRows>> {
     // A pruning would remove the backups from the time of the faults, and mend what another one has done wrong.
     cluster.operate("backups disable")?;
     target.check()?;
-    let backups = target.read_all()?;
+    let backups = target.read_all_but(&[])?;
     target.enable(cluster, true)?;
     for step in ["backups prune", "backups status", "backups disable"] {
         cluster.operate(step)?;
     }
     target.check()?;
-    let witness = cluster.read_witness("rows");
-    Ok(backups.iter().filter_map(|backup| judge::judge_backup(&witness, backup)).collect())
+    Ok(backups)
+}
+
+/// After a check, restic must be able to read each backup that is listed as good.
+fn read_good_backups(cluster: &FaultCluster, target: &BackupTarget) -> Result<Vec<SavedRows>> {
+    for step in ["backups prune", "volume backup -n shop data-db-0", "backups status", "backups disable"] {
+        cluster.operate(step)?;
+    }
+    let listing = cluster.xctl().json(&["volume", "backups", "-n", "shop"])?;
+    let listed = listing["backups"].as_array().context("it lists no backups")?;
+    let damaged = listed.iter().filter(|backup| backup["damaged"] == true);
+    let backups =
+        target.read_all_but(&Vec::from_iter(damaged.filter_map(|it| Some(it["id"].as_str()?.to_owned()))))?;
+    ensure!(!backups.is_empty(), "no good backup is left");
+    Ok(backups)
 }
