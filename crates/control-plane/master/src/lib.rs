@@ -8,7 +8,7 @@
 //!
 //! This crate connects `xebec-raft` to `xebec-apiserver`. It founds or joins a cluster, issues certificates and holds
 //! the agents' sessions. While it leads, it runs the *leader's loops*: the controllers, the scheduler, the calls to CSI
-//! drivers, the copies of pushed images, the moves of volumes and the orders at an ACME CA.
+//! drivers, the copies of pushed images, the operations on volumes and the orders at an ACME CA.
 //!
 //! A *read barrier* makes a master catch up with every acknowledged write. A restore from a backup gives the cluster a
 //! later *epoch*.
@@ -29,8 +29,6 @@
 //!   meets a credential that it does not know yet.
 //! - A volume gets one call to its CSI driver at a time, each after a read barrier, so a deposed leader deletes
 //!   nothing.
-//! - A volume gets its new node only if it has not changed since it was closed to pods. Otherwise a pod could have
-//!   written after the last copy.
 //! - The folder of manifests deletes nothing, and of several masters' files the newest counts. So a lost or stale
 //!   folder does no harm.
 //! - A node's silence counts only while the leader could have heard it. Otherwise a stalled leader would evict every

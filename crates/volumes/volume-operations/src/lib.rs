@@ -15,6 +15,8 @@
 //! # Invariants
 //!
 //! - A volume has [one operation at a time](xebec_volume_records::operation), and a backup runs only while that allows it.
+//! - A volume gets its new node only if it has not changed since it was closed to pods. Otherwise a pod could have
+//!   written after the last copy.
 //! - What a successor must know is stored before the step that depends on it, so a term may end anywhere.
 
 mod backup_loop;
