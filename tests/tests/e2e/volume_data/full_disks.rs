@@ -33,6 +33,14 @@ pub(crate) fn a_full_disk_and_a_grown_one_take_their_backups(demo: &Demo) {
     back_up_ledger(demo);
     demo.apply(HOARD);
     run_in(demo, "hoard-0", "busybox yes >/full/yes; busybox yes >/full/rest; busybox sync");
+    // Not every host lets an agent grow a mounted file system, so it finds the work done.
+    xctl(demo, "scale statefulset/hoard --replicas 0");
+    xctl(demo, "wait --for=delete pod/hoard-0 --timeout=90s");
+    let volume = xctl(demo, "get pvc/grown-hoard-0 -o jsonpath={.spec.volumeName}");
+    let image = xctl(demo, &format!("get pv/{volume} -o jsonpath={{.spec.local.path}}"));
+    let grow = format!(r#"test -z "$(losetup -j {image})" && e2fsck -fp {image} && resize2fs {image} 512M"#);
+    eventually("the image to be free", TIMEOUT, || demo.run_shell(&grow));
+    xctl(demo, "scale statefulset/hoard --replicas 1");
     xctl(demo, r#"patch pvc/grown-hoard-0 --patch {"spec":{"resources":{"requests":{"storage":"512Mi"}}}}"#);
     eventually("the growth", TIMEOUT, || {
         ensure!(xctl(demo, "get pvc/grown-hoard-0 -o jsonpath={.status.capacity.storage}") == "512Mi");

@@ -70,13 +70,17 @@ fn find_workers() -> Vec<i32> {
     pids_with_command_line(b"xebec\0backup-worker\0")
 }
 
-/// The pods wait for its first thread, so only that one has the usual priority.
+/// The pods wait for the first thread of the node's worker, so only that one has the usual priority.
 fn assert_paused_worker_gives_way() {
-    let [pid] = find_workers()[..] else { panic!("one backup has one worker") };
-    assert_eq!(fs::read_to_string(format!("/proc/{pid}/oom_score_adj")).expect("read"), "1000\n");
-    let threads = expect_success(Command::new("ps").args(["-Lo", "ni=", "-p", &pid.to_string()]));
-    let others = BTreeSet::from_iter(threads.split_whitespace().skip(1));
-    assert_eq!(others, BTreeSet::from(["19"]), "{threads}");
+    let check = |pid: i32| {
+        assert_eq!(fs::read_to_string(format!("/proc/{pid}/oom_score_adj")).expect("read"), "1000\n");
+        let threads = expect_success(Command::new("ps").args(["-Lo", "ni=", "-p", &pid.to_string()]));
+        let others = BTreeSet::from_iter(threads.split_whitespace().skip(1));
+        assert_eq!(others, BTreeSet::from(["19"]), "{threads}");
+    };
+    let workers = find_workers();
+    assert_eq!(workers.len(), 2, "a backup has a worker on its node, and a gateway");
+    workers.into_iter().for_each(check);
 }
 
 fn signal_workers(signal: Signal) {
