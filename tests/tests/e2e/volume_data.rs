@@ -39,7 +39,7 @@ pub(crate) fn run_suite() -> ExitCode {
             backups::the_claims_of_a_pod_are_restored_to_one_instant,
             backups::a_canceled_restore_leaves_the_data_and_the_pod,
             replacements::a_restore_ends_with_both_copies_wherever_its_agent_is_killed,
-            full_disks::a_full_disk_and_a_grown_one_take_their_backups,
+            full_disks::a_full_disk_takes_its_backup,
             backups::a_failed_hook_is_reported_by_the_backup_and_by_its_restore,
             pauses::a_pause_ends_at_its_limit_and_fails_no_probe,
             pauses::a_pause_ends_with_its_agent,

@@ -39,9 +39,7 @@ impl BackupsService {
     fn describe_now(&self) -> BackupOverview {
         let state = self.0.state();
         let mut overview = overview(&state, self.0.now());
-        let Some(setting) = self.0.default_setting.as_ref().filter(|_| !overview.is_enabled) else {
-            return overview;
-        };
+        let (Some(setting), false) = (&self.0.default_setting, overview.is_enabled) else { return overview };
         overview.default_backups = Some(match setting.read() {
             Ok(plan) => DefaultBackups {
                 target: plan.target,

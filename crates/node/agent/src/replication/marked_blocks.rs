@@ -32,10 +32,10 @@ impl MarkedImage {
         let superblock = self.read_block(last_block)?;
         let distance =
             i64::from(i32::from_be_bytes(read_field(&superblock, BITMAP_DISTANCE_AT))) * SECTOR_BYTES;
-        let start = (last_block * BLOCK_BYTES).checked_add_signed(distance);
-        let Some(start) = start.filter(|_| read_field(&superblock, MAGIC_AT) == MAGIC) else {
+        if read_field(&superblock, MAGIC_AT) != MAGIC {
             return Err(io::Error::other("the image does not end with the metadata of DRBD 8.4"));
-        };
+        }
+        let start = (last_block * BLOCK_BYTES).saturating_add_signed(distance);
         let data_sectors = u64::from_be_bytes(read_field(&superblock, DATA_SECTORS_AT));
         let blocks = data_sectors.div_ceil(BLOCK_BYTES / SECTOR_BYTES.unsigned_abs()).min(last_block);
         let mut bitmap = vec![0_u8; blocks.div_ceil(8) as usize];

@@ -28,7 +28,7 @@ use super::store::RepositoryStore;
 use super::tree_survey::TreeSurvey;
 use super::without_panic;
 
-struct Gateway {
+struct NodeGateway {
     store: RepositoryStore,
     node_cipher: RepositoryCipher,
     /// The snapshot of a restore. Such a job adds nothing.
@@ -42,7 +42,7 @@ pub(super) fn run(
     repository: &RepositoryAccess,
     task: GatewayTask,
 ) -> Result<JobResult> {
-    let gateway = &Gateway::open(repository, &task)?;
+    let gateway = &NodeGateway::open(repository, &task)?;
     let result = thread::scope(|scope| {
         loop {
             let call = match parent.receive_from_node()? {
@@ -63,7 +63,7 @@ pub(super) fn run(
     Ok(result)
 }
 
-impl Gateway {
+impl NodeGateway {
     fn open(repository: &RepositoryAccess, task: &GatewayTask) -> Result<Self> {
         let store = repository.open_store()?;
         let node_cipher = repository.node_cipher()?;

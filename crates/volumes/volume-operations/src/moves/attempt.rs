@@ -70,7 +70,7 @@ impl VolumeMove {
                     has_waited = false;
                 }
                 MoveStep::Wait { phase, obstacle } => {
-                    if let Some(cause) = obstacle.clone().filter(|_| status.obstacle.is_none()) {
+                    if let (Some(cause), None) = (obstacle.clone(), &status.obstacle) {
                         self.writer.record(&volume, EventType::Warning, "VolumeMoveWaits", cause).await;
                     }
                     *status = MoveStatus { phase, obstacle, ..status.clone() };

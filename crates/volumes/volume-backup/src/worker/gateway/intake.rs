@@ -6,12 +6,12 @@ use rustic_core::repofile::BlobType;
 use rustic_core::{FileType, Id};
 use xebec_node_rpc::v1::RepositoryFileKind as FileKind;
 
-use super::Gateway;
+use super::NodeGateway;
 use crate::worker::format::{IndexFile, IndexedPack, NewPack, read_header};
 
 const MALFORMED: &str = "the node has sent a damaged pack: check its memory";
 
-impl Gateway {
+impl NodeGateway {
     /// A chunk that the target has is left out. A tree is not, since its stored copy may be the one that is damaged.
     pub(super) fn add_pack(&self, id: Id, content: &[u8]) -> Result<()> {
         let blobs = read_header(&self.node_cipher, content, content.len().try_into()?).context(MALFORMED)?;

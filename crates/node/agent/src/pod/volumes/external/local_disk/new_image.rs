@@ -136,3 +136,38 @@ fn release_reserve(mount_point: &Path) -> io::Result<()> {
         "0",
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use xebec_json::json;
+    use xebec_tests::skips::root_or_skip;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn it_has_the_inodes_of_a_grown_disk_and_keeps_its_files_for_the_next_attempt() {
+        if !root_or_skip("a loop device") {
+            return;
+        }
+        let scratch = tempfile::tempdir_in("/var/tmp").expect("a folder");
+        let volume = Object::from_typed(&json!({"spec": {"capacity": {"storage": "512Mi"}}}));
+        // A new disk of this size has 32,768.
+        let files = DiskUsage { bytes: 0, inodes: 40_000 };
+        let eviction = EvictionConfig::for_shared_disk();
+        let mount =
+            async || NewImage::mount(&volume, scratch.path(), files, &eviction).await.expect("mounted");
+
+        let first = mount().await;
+        let copy = TreeReceiver::root_in(&first.mount_point);
+        let free_inodes = statvfs(&copy).expect("measured").files_free();
+        fs::write(copy.join("table"), "rows").expect("written");
+        first.unmount().await.expect("unmounted");
+        // One attempt was interrupted in the copy, and the next one while it waited for the pods.
+        mount().await.finish(copy.clone()).await.expect("finished");
+        let last = mount().await;
+        let found = fs::read_to_string(copy.join("table"));
+        last.unmount().await.expect("unmounted");
+        assert!(free_inodes >= files.inodes, "{free_inodes}");
+        assert_eq!(found.expect("it has stayed"), "rows");
+    }
+}
