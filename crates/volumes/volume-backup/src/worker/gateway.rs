@@ -69,7 +69,7 @@ impl NodeGateway {
         let node_cipher = repository.node_cipher()?;
         let restored = task.restored_id.as_deref().map(|id| id.parse().plain()).transpose()?;
         let view = match restored {
-            Some(snapshot) => RepositoryView::for_restore(&store, &node_cipher, snapshot)?,
+            Some(snapshot) => RepositoryView::for_restore(&store, &node_cipher, snapshot, false)?,
             None => {
                 let parents = Vec::from_iter(task.parent_ids.iter().filter_map(|id| id.parse().ok()));
                 RepositoryView::for_backup(&store, &node_cipher, &parents)?
@@ -103,7 +103,7 @@ impl NodeGateway {
         let mut view = self.view_mut();
         if view.is_stale {
             self.store.prove_ranges()?;
-            *view = RepositoryView::for_restore(&self.store, &self.node_cipher, snapshot)?;
+            *view = RepositoryView::for_restore(&self.store, &self.node_cipher, snapshot, true)?;
         }
         Ok(())
     }

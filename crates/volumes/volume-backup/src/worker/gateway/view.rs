@@ -62,18 +62,20 @@ impl RepositoryView {
         Ok(Self { stored, ..Self::show(store, node_cipher, &shown, &snapshots)? })
     }
 
-    /// It has each copy of a blob, also in packs that no index file lists.
+    /// It has each copy of a blob. The packs that no index file lists are searched only if something is missing, or
+    /// `has_missed_blob`.
     pub(super) fn for_restore(
         store: &RepositoryStore,
         node_cipher: &RepositoryCipher,
         id: Id,
+        has_missed_blob: bool,
     ) -> Result<Self> {
         let snapshot = read_whole(store, FileType::Snapshot, &id)?;
         let snapshot = snapshot.context("the target no longer has the backup: restore another one")?;
         let root = store.find_root(&id, &snapshot).context(DAMAGED)?;
         let mut index = PackIndex::load(store)?;
         let mut survey = TreeSurvey::take(store, &index, &[root])?;
-        if !survey.is_whole(&root) {
+        if has_missed_blob || !survey.is_whole(&root) {
             index.read_headers(store)?;
             survey = TreeSurvey::take(store, &index, &[root])?;
         }
