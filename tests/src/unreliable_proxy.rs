@@ -48,7 +48,8 @@ impl UnreliableProxy {
         let shared = faults.clone();
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
-                let (server, faults) = (server.clone(), shared.clone());
+                let server = server.clone();
+                let faults = shared.clone();
                 thread::spawn(move || relay(&client, &server, &faults));
             }
         });

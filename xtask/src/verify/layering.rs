@@ -48,7 +48,7 @@ const RESTRICTED_CRATES: &[RestrictedCrate] = &[
     },
     RestrictedCrate {
         name: "volume-rules",
-        users: &["controllers", "ctl", "master", "scheduler", "volume-operations", "why"],
+        users: &["controllers", "ctl", "scheduler", "volume-operations", "why"],
         reason: "a rule of volumes must not rebuild the API server or the agent; formats go to `volume-records`",
     },
     RestrictedCrate {

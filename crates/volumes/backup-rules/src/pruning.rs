@@ -133,7 +133,8 @@ impl PruningFacts<'_> {
                 .filter(|data| data.owns(backup))
         };
         let dated = backups.iter().map(|backup| {
-            let owner = find_owner(backup).filter(|_| self.listing.find_other_cluster(backup).is_none());
+            let is_own = self.listing.find_other_cluster(backup).is_none();
+            let owner = if is_own { find_owner(backup) } else { None };
             DatedBackup {
                 // All backups of a claim's data are one series, with and without a lineage.
                 series: owner.map(|data| &data.name).ok_or_else(|| self.listing.series_of(backup)),

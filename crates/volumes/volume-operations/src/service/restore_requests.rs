@@ -105,8 +105,8 @@ impl UserRequest<'_> {
         );
         let chosen = chosen.map_err(refusal)?;
 
-        let node = find_owner_node(&state, chosen.backup)
-            .filter(|_| chosen.backup.name.claim == *claim && !is_alone);
+        let takes_companions = chosen.backup.name.claim == *claim && !is_alone;
+        let node = if takes_companions { find_owner_node(&state, chosen.backup) } else { None };
         let companions = backups.listing.list_companions(chosen.backup);
         let companions = companions.filter(|other| node.is_some() && find_owner_node(&state, other) == node);
         Ok(ChosenBackup {
