@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use tokio::sync::broadcast::error::RecvError;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use xebec_kinds::resource::Resource;
 
 use crate::cli::durations;
@@ -40,6 +40,9 @@ enum WaitOutcome {
 /// The timeout for negative values, as in kubectl.
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(7 * 86_400);
 
+/// How often a selector is tried again until it matches.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
 fn parse_timeout(text: &str) -> Result<Duration, String> {
     match text.strip_prefix('-') {
         Some(magnitude) => durations::parse(magnitude).map(|_| LONGEST_TIMEOUT),
@@ -49,12 +52,9 @@ fn parse_timeout(text: &str) -> Result<Duration, String> {
 
 /// Waits for each selected object, all within one timeout.
 pub(crate) async fn run(session: &Session, args: &WaitArgs, out: &mut Output) -> Result<()> {
-    let targets = object_selector::resolve_targets(session, &args.words, &args.object_selector).await?;
-    if targets.is_empty() {
-        bail!("no matching resources found");
-    }
-    let mut timeouts = Vec::new();
     let deadline = Instant::now() + args.timeout;
+    let targets = select_targets(session, args, deadline).await?;
+    let mut timeouts = Vec::new();
     for target in targets {
         let ObjectRef { resource, namespace, name } = target.map_err(|error| anyhow!(error))?;
         match wait_for_object(session, &args.r#for, resource, &namespace, &name, deadline).await? {
@@ -65,6 +65,29 @@ pub(crate) async fn run(session: &Session, args: &WaitArgs, out: &mut Output) ->
         }
     }
     if timeouts.is_empty() { Ok(()) } else { bail!("{}", timeouts.join("; ")) }
+}
+
+/// Selects the objects to wait for. As in kubectl, a selector without a match is no error for `delete`, and
+/// `create` waits for its first match.
+async fn select_targets(
+    session: &Session,
+    args: &WaitArgs,
+    deadline: Instant,
+) -> Result<Vec<Result<ObjectRef, String>>> {
+    loop {
+        let targets = object_selector::resolve_targets(session, &args.words, &args.object_selector).await?;
+        if !targets.is_empty() {
+            return Ok(targets);
+        }
+        match args.r#for {
+            WaitCondition::Delete => return Ok(targets),
+            WaitCondition::Create if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
+            WaitCondition::Create => bail!("timed out waiting for a matching resource"),
+            WaitCondition::Condition { .. } | WaitCondition::Field { .. } => {
+                bail!("no matching resources found")
+            }
+        }
+    }
 }
 
 /// Waits until the object meets the condition, or until the deadline. It is checked at least once.
@@ -90,7 +113,11 @@ async fn wait_for_object(
     let watch = async {
         cache.synced().await;
         loop {
-            if condition.is_met(cache.get(namespace, name).as_deref()) {
+            let latest = cache.get(namespace, name);
+            // A StatefulSet replaces a pod under the same name, faster than the watch may show the gap.
+            let is_replaced =
+                current.as_ref().zip(latest.as_deref()).is_some_and(|(old, new)| old.uid() != new.uid());
+            if condition.is_met(latest.as_deref()) || (is_replaced && *condition == WaitCondition::Delete) {
                 break Ok(WaitOutcome::ConditionMet);
             }
             if let Err(RecvError::Closed) = changes.recv().await {

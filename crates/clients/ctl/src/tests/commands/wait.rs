@@ -43,6 +43,34 @@ async fn wait_ends_when_the_condition_is_met() {
 }
 
 #[tokio::test]
+async fn a_selector_without_a_match_is_deleted_and_not_yet_created() {
+    let cluster = TestCluster::start().await;
+    let lines = r#"
+        wait cm -l app=late --for delete
+        wait cm -l app=late --for create --timeout 0
+        wait cm -l app=late --for condition=Ready
+    "#;
+    expect![[r#"
+        $ xctl wait cm -l app=late --for delete
+        $ xctl wait cm -l app=late --for create --timeout 0
+        error: timed out waiting for a matching resource
+        [failed]
+        $ xctl wait cm -l app=late --for condition=Ready
+        error: no matching resources found
+        [failed]
+    "#]]
+    .assert_eq(&cluster.transcript(lines).await);
+    let (waited, labeled) = tokio::join!(
+        cluster.xctl("wait cm -l app=late --for create --timeout 20s"),
+        cluster.xctl("label cm paint app=late")
+    );
+    assert_eq!(
+        (waited.as_str(), labeled.as_str()),
+        ("configmap/paint condition met\n", "configmap/paint labeled\n")
+    );
+}
+
+#[tokio::test]
 async fn a_timeout_of_zero_checks_every_object_once() {
     let cluster = TestCluster::start().await;
     assert_eq!(
