@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::OwnedMutexGuard;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::UID;
 use xebec_model::persistent_volume::KIND as VOLUMES;
@@ -29,6 +29,8 @@ const MAX_HOLDS: usize = 32;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long an import waits for the release of a pod that has just ended.
 const RELEASE_PATIENCE: Duration = Duration::from_secs(5);
+/// How long it waits for the first copy of a replicated volume, which may have been created a moment ago.
+const OPENING_PATIENCE: Duration = Duration::from_secs(45);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum HoldAccess {
@@ -175,7 +177,15 @@ impl ExternalVolumes {
             label: VolumeLabel::Unchanged,
         };
         request.check_node(&self.client, &self.node_name).await?;
-        let (record, _) = self.set_up_on_host(&request).await?;
+        let deadline = Instant::now() + OPENING_PATIENCE;
+        let (record, _) = loop {
+            match self.set_up_on_host(&request).await {
+                // Each attempt waits for the copy.
+                Err(VolumeError::CopyNotOpen(_))
+                    if access == HoldAccess::Exclusive && Instant::now() < deadline => {}
+                outcome => break outcome?,
+            }
+        };
         hold.raw_device = record.is_block.then(|| record.path.clone());
         hold.files = if record.is_block { folder } else { record.path };
         Ok(hold)
