@@ -5,6 +5,7 @@
 //! - All users have the rules of their Roles and ClusterRoles (`rbac.rs`).
 //! - The ingress may only read the certificates that it serves (`ingress_account.rs`).
 //! - The proxy and DNS may read the addresses of pods (`pod_addresses.rs`).
+//! - A role in a namespace gives nothing that reaches beyond it (`namespace_wall.rs`).
 
 pub(crate) mod coverage;
 mod decoded_objects;
@@ -12,6 +13,7 @@ pub(crate) mod escalation;
 pub(crate) mod ingress_account;
 pub(crate) mod named_certificates;
 pub(crate) mod namespace_limits;
+pub(crate) mod namespace_wall;
 mod node;
 mod pod_addresses;
 mod policy_rule;
@@ -26,6 +28,7 @@ use xebec_state::State;
 
 pub use decoded_objects::{DecodedChange, DecodedObjects};
 use named_certificates::{NAMING_RESOURCES, NamedCertificates, SecretNames};
+use namespace_wall::HostClaims;
 pub(crate) use node::bound_volume;
 pub(crate) use policy_rule::{PolicyRule, RuleValues, contains_or_wildcard, matches_path};
 use rbac::{RESOURCES, SubjectGrants};
@@ -129,6 +132,7 @@ impl<'a> AccessRequest<'a> {
 pub struct Authorizer {
     grants: Arc<CompilationCache<SubjectGrants>>,
     certificates: Arc<CompilationCache<NamedCertificates>>,
+    host_claims: Arc<CompilationCache<HostClaims>>,
     ingress_rules: Option<Arc<dyn IngressRules>>,
 }
 
@@ -159,6 +163,10 @@ impl Authorizer {
             })
             .names
             .clone()
+    }
+
+    fn host_claims(&self, state: &State) -> Arc<HostClaims> {
+        self.host_claims.get(state, &HostClaims::resources(), |known| HostClaims::compile(state, known))
     }
 
     /// The compiled rules of a state. Only the roles and bindings that changed are compiled again.

@@ -40,6 +40,7 @@
 //! - A client needs an identity for everything but health checks, the version and joining. A node reads only its own
 //!   pods and their Secrets, ConfigMaps and claims, but all Nodes, Services, EndpointSlices and NetworkPolicies, and
 //!   what policies need of other pods.
+//! - What reaches beyond a namespace is open only to whoever may do the same in `kube-system`.
 //! - A gRPC call is authenticated before its message is read, and a body is decoded only after authorization. So a
 //!   stranger causes little work.
 //! - A forwarded request never carries the caller's credentials. A `proxy` request goes only to a pod or a node,
@@ -103,6 +104,7 @@ mod watch_hub;
 pub use aggregation::{ApiAggregator, FrontProxy, maintain_api_services, query_metric};
 pub use authentication::request_identity::IdentityObserver;
 pub use authentication::{node_key, node_lock, service_account};
+pub use authorizer::namespace_wall::record_present_reach;
 pub use authorizer::{AccessRequest, Authorizer, DecodedChange, DecodedObjects};
 pub use custom_kinds::ServedKinds;
 pub use history::SecretSeal;

@@ -30,6 +30,7 @@ pub(crate) use authorization::{AccessControl, Selectors, attributes, refused};
 pub use dynamic_admission::WebhookFailure;
 pub(crate) use dynamic_admission::{AdmissionRegistry, DynamicAdmission};
 use futures::FutureExt as _;
+pub(crate) use plugins::device_access::ADMIN_ACCESS_LABEL;
 pub(crate) use plugins::token_volume;
 pub(crate) use propose::{Proposer, WriteDecision};
 pub(crate) use received_body::ReceivedBody;
@@ -50,7 +51,7 @@ use self::plugins::{
     pod_certificates, pod_security, pod_totals, policy_expressions, pull_secrets, requestor, resize,
     runtime_class, signer_access, signing_request, storage_class,
 };
-use crate::authorizer::RBAC_GROUP;
+use crate::authorizer::{RBAC_GROUP, namespace_wall};
 use crate::object_rules::metadata;
 use crate::{ApiServer, OptionalPlugin, RequestContext, Target, Verb, long_work};
 
@@ -83,6 +84,7 @@ pub(crate) async fn admit(
     long_work::run(has_long_rules, || validation::run(admission, new, old, blanks))?;
     pod_security::check(admission, new, old)?;
     external_ips::check(admission, new, old)?;
+    namespace_wall::check_write(admission, new, old)?;
     device_access::check(admission, new, old)?;
     limits::check(admission, new, old)?;
     resize::admit(admission, new, old)?;
@@ -131,6 +133,7 @@ pub(crate) async fn admit_subresource(
     signer_access::check(admission, new, Some(old))?;
     device_access::check(admission, new, Some(old))?;
     signing_request::admit_status(admission, new, old)?;
+    namespace_wall::check_write(admission, new, Some(old))?;
     validation::check_subresource(admission, new, old)
 }
 

@@ -13,6 +13,7 @@ mod grpc;
 mod lists;
 mod matrix;
 mod named_certificates;
+mod namespace_wall;
 mod node_restriction;
 mod outbound;
 mod outcomes;

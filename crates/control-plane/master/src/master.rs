@@ -396,7 +396,7 @@ async fn create_default_objects(shared: &Arc<MasterContext>) -> Result<(), Maste
     let leading = leadership.wait_for(|leadership| leadership.leading.is_some()).await;
     let term = leading.ok().and_then(|leadership| leadership.leading).unwrap_or_default();
     let context = RequestContext::system("bootstrap", term);
-    let created = xebec_apiserver::system_objects::reconcile(&shared.api, &context).await;
+    let created = access_setup::write_defaults(&shared.api, &context).await;
     created.map_err(|error| MasterError::Refused(format!("bootstrap: {error}")))?;
     write_kubeconfig(shared)
 }

@@ -193,7 +193,7 @@ fn is_used_by_pods(state: &State, node: &str, namespace: &str, resource: &str, n
 
 /// Searches a pod's spec for a reference, in all fields that can contain one.
 #[allow(clippy::disallowed_methods, reason = "it walks all fields, whatever their type")]
-fn refers_to(value: &Value, resource: &str, name: &str) -> bool {
+pub(super) fn refers_to(value: &Value, resource: &str, name: &str) -> bool {
     match value {
         Value::Array(items) => items.iter().any(|item| refers_to(item, resource, name)),
         Value::Object(map) => map.iter().any(|(key, value)| {

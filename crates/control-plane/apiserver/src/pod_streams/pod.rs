@@ -8,6 +8,7 @@ use xebec_model::pod::{self, spec, status};
 use xebec_model::{Container, ContainerState, container, container_state, container_status};
 
 use super::agent_client;
+use crate::authorizer::namespace_wall;
 use crate::{AccessRequest, ApiServer, RequestContext, Target};
 
 /// The verb that exec, attach and port-forward require. A WebSocket starts with a GET request, but the
@@ -35,7 +36,7 @@ pub(super) async fn streaming_pod(
     server.get(&RequestContext::internal("streams"), &target.subresource("")).await
 }
 
-/// Asks webhooks and policies about a stream, whose options are of the kind `kind`.
+/// Asks the namespace's wall, webhooks and policies about a stream, whose options are of the kind `kind`.
 pub(super) async fn admit_stream(
     server: &ApiServer,
     ctx: &RequestContext,
@@ -45,6 +46,7 @@ pub(super) async fn admit_stream(
     options: Value,
 ) -> Result<(), ApiError> {
     let target = Target::from_object(pod)?.subresource(subresource);
+    namespace_wall::check_stream(server, ctx, &target, STREAM_VERB, pod)?;
     server.admission_control().admit_connect(ctx, &target, kind, options).await
 }
 
@@ -61,6 +63,7 @@ pub(crate) async fn check_stream(
     let namespace = &target.namespace;
     let name = &target.name;
     let pod = streaming_pod(server, ctx, STREAM_VERB, namespace, name, &target.subresource).await?;
+    namespace_wall::check_stream(server, ctx, target, STREAM_VERB, &pod)?;
     let container = container(&pod, requested)?;
     check_not_completed(&pod, &target.subresource)?;
     agent_client(server.outbound(), &pod).await?;

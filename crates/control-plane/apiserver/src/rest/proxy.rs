@@ -22,6 +22,7 @@ use xebec_model::{container, container_port, pod};
 
 use super::forward::{self, ForwardedRequest, unavailable};
 use super::{Reply, RestApi};
+use crate::authorizer::namespace_wall;
 use crate::outbound::{
     ClientCredentials, ConnectionPool, Destination, Outbound, ServerTrust, ServiceReference,
 };
@@ -66,6 +67,10 @@ pub(super) async fn serve(
     }
     let destination = destination(server.outbound(), &object, &address)?;
     debug_assert_matches!(destination, Destination::Tunneled { .. }, "only an agent connects for a user");
+    let is_port_of_node = matches!(destination, Destination::Tunneled { is_host_network: true, .. });
+    if is_port_of_node && object.kind() != "Node" {
+        namespace_wall::check_proxy_to_node(server, ctx, &path.target, verb)?;
+    }
     let host = requested_host(&request).unwrap_or_else(|| destination.authority());
     let has_body = request.method() != Method::HEAD;
     let rest = if path.rest.is_empty() { "/" } else { &path.rest };
@@ -74,7 +79,7 @@ pub(super) async fn serve(
     request.headers_mut().remove(ACCEPT_ENCODING);
     // While no server listens on a node's port, the ingress or a load balancer may answer there. A kept connection
     // would lead to them also after the server has started. An upgrade has its own header, and is never kept.
-    if matches!(destination, Destination::Tunneled { is_host_network: true, .. }) {
+    if is_port_of_node {
         request.headers_mut().entry(CONNECTION).or_insert(HeaderValue::from_static("close"));
     }
     let public_path = format!("{}{rest}", path.prefix);

@@ -19,6 +19,7 @@ use xebec_model::{NamespacePhase, namespace, pod};
 use xebec_state::Precondition;
 
 use super::{method_not_allowed, read_lossy, remove_object, revision, store_object, stored_form};
+use crate::authorizer::namespace_wall;
 use crate::custom_kinds::custom_storage;
 use crate::object_rules::metadata;
 use crate::pipeline::{
@@ -99,6 +100,7 @@ pub(super) async fn decide(
     metadata::check_uid(admission, options.uid.as_deref(), old)?;
     metadata::check_version(admission, options.resource_version.as_deref(), old)?;
     refuse_protected_object(admission, old)?;
+    namespace_wall::check_deletion(admission, old)?;
     let mut new = old.clone();
     set_propagation(&mut new, choose_propagation(admission, old, options.propagation), old.is_terminating());
     set_deletion_time(admission, &mut new, old, options);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use xebec_apimachinery::backoff::Backoff;
+use xebec_apimachinery::error::ApiError;
 use xebec_apiserver::audit::AuditLog;
 use xebec_apiserver::authentication::login::{OidcProvider, TokenWebhook};
 use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext};
@@ -23,11 +24,17 @@ pub(super) fn load_settings(config: &MasterConfig) -> Result<ApiServerSettings, 
     })
 }
 
-/// Reconciles the system objects once. It needs a leader, so the master serves in the meantime.
+/// Reconciles the system objects, and writes down what the first start with a wall around namespaces finds.
+pub(super) async fn write_defaults(api: &ApiServer, context: &RequestContext) -> Result<(), ApiError> {
+    xebec_apiserver::system_objects::reconcile(api, context).await?;
+    xebec_apiserver::record_present_reach(api, context).await
+}
+
+/// Writes the defaults once. That needs a leader, so the master serves in the meantime.
 pub(super) async fn reconcile_defaults(api: Arc<ApiServer>) {
     let context = RequestContext::internal("bootstrap");
     let mut backoff = Backoff::new(FIRST_RETRY_DELAY, MAX_RETRY_DELAY);
-    while let Err(error) = xebec_apiserver::system_objects::reconcile(&api, &context).await {
+    while let Err(error) = write_defaults(&api, &context).await {
         let delay = backoff.next_wait();
         // Early failures are normal: the other masters start too.
         if delay == MAX_RETRY_DELAY {

@@ -18,7 +18,7 @@ use crate::pipeline::AdmissionContext;
 use crate::store::lookup;
 
 const GROUP: &str = "resource.k8s.io";
-const ADMIN_LABEL: &str = "resource.kubernetes.io/admin-access";
+pub(crate) const ADMIN_ACCESS_LABEL: &str = "resource.kubernetes.io/admin-access";
 
 pub(crate) fn check(
     admission: &AdmissionContext<'_>,
@@ -99,11 +99,13 @@ fn require_admin_label(
     field: String,
 ) -> Result<(), ApiError> {
     let namespace = lookup::try_find(admission.state, "namespaces", "", &admission.target.namespace)?;
-    if namespace.is_some_and(|namespace| namespace.labels().any(|label| label == (ADMIN_LABEL, "true"))) {
+    if namespace
+        .is_some_and(|namespace| namespace.labels().any(|label| label == (ADMIN_ACCESS_LABEL, "true")))
+    {
         return Ok(());
     }
     let why = format!(
-        "admin access to devices requires the `{ADMIN_LABEL}: true` label on the containing namespace"
+        "admin access to devices requires the `{ADMIN_ACCESS_LABEL}: true` label on the containing namespace"
     );
     Err(refuse(new, field, &why))
 }

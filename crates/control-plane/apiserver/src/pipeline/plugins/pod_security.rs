@@ -2,7 +2,7 @@
 //! about and logged.
 //!
 //! Namespaces without labels have the levels of the masters' configuration. The default is
-//! `privileged`, as in Kubernetes.
+//! `privileged`, as in Kubernetes. The namespace's wall then decides who may use that.
 
 use xebec_apimachinery::error::ApiError;
 use xebec_apimachinery::object::Object;
