@@ -104,6 +104,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(network::load_balancer::LoadBalancer),
         Box::new(network::route_budget::RouteBudget),
         Box::new(network::host_ports::HostPorts),
+        Box::new(network::namespace_isolation::NamespaceIsolation),
         Box::new(network::service_cidr::ServiceCidr),
         Box::new(network::ip_address::IpAddress),
         Box::new(nodes::resource_claim::ResourceClaim),

@@ -8,6 +8,7 @@ pub(crate) mod host_ports;
 pub(crate) mod ingress;
 pub(crate) mod ip_address;
 pub(crate) mod load_balancer;
+pub(crate) mod namespace_isolation;
 pub(crate) mod node_ipam;
 pub(crate) mod route_budget;
 pub(crate) mod service_cidr;

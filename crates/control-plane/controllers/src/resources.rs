@@ -24,6 +24,7 @@ pub(crate) const IP_ADDRESSES: &str = "networking.k8s.io/ipaddresses";
 pub(crate) const JOBS: &str = "batch/jobs";
 pub(crate) const LEASES: &str = "coordination.k8s.io/leases";
 pub(crate) const NAMESPACES: &str = "namespaces";
+pub(crate) const NETWORK_POLICIES: &str = "networking.k8s.io/networkpolicies";
 pub(crate) const NODES: &str = "nodes";
 pub(crate) const PODS: &str = "pods";
 pub(crate) const REPLICA_SETS: &str = "apps/replicasets";
