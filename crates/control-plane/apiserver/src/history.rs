@@ -63,7 +63,7 @@ impl ApiServer {
             ctx.audit.record_target(&attributes, "v1");
             let _slot = self.user_slots().acquire_large_slot(ctx, true).await?;
             let _seat = self.priority_levels().acquire_seat(ctx, &attributes).await?;
-            let reader = HistoryReader::authorize(self, ctx, &target, request).await?;
+            let reader = HistoryReader::authorize(self, ctx, &target, request, question).await?;
             let has_selectors = !request.label_selector.is_empty() || !request.field_selector.is_empty();
             if has_selectors && question != HistoryQuestion::Objects {
                 return Err(bad_request(

@@ -10,6 +10,7 @@ use xebec_state::{ChangeAuthor, Key};
 
 use crate::diff::compare;
 use crate::record::HistoryRecord;
+use crate::secret_values::{NEW_VALUE, OLD_VALUE};
 
 /// One page of changes, the newest first.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -151,6 +152,16 @@ pub struct ObjectDiff {
     pub fields: Vec<FieldChange>,
     /// The number of the others.
     pub more_fields: usize,
+}
+
+impl ObjectDiff {
+    /// Leaves only the names of the fields, as for a Secret.
+    pub fn hide_values(&mut self) {
+        for field in &mut self.fields {
+            field.before = field.before.take().map(|_| OLD_VALUE.to_owned());
+            field.after = field.after.take().map(|_| NEW_VALUE.to_owned());
+        }
+    }
 }
 
 /// One change of an object.

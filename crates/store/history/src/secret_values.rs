@@ -10,13 +10,18 @@ use xebec_model::field::{Field, FieldType, Map};
 use xebec_model::object::metadata::{ANNOTATIONS, LABELS, OWNER_REFERENCES};
 use xebec_model::secret;
 
+/// What stands for a value before a change.
+pub(crate) const OLD_VALUE: &str = "(old value)";
+/// What stands for a value after it.
+pub(crate) const NEW_VALUE: &str = "(new value)";
+
 /// Replaces both versions with ones that hold no value.
 pub(crate) fn hide(before: &mut Option<Bytes>, after: &mut Option<Bytes>) {
     let parse = |json: &Bytes| Object::from_json(json).unwrap_or_default();
     let old = before.as_ref().map(parse);
     let new = after.as_ref().map(parse);
-    *before = old.as_ref().map(|old| without_values(old, new.as_ref(), "(old value)"));
-    *after = new.as_ref().map(|new| without_values(new, old.as_ref(), "(new value)"));
+    *before = old.as_ref().map(|old| without_values(old, new.as_ref(), OLD_VALUE));
+    *after = new.as_ref().map(|new| without_values(new, old.as_ref(), NEW_VALUE));
 }
 
 /// One version with only the keys in which it differs from the other, each with `mark` as its value.

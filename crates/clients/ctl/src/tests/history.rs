@@ -3,6 +3,7 @@
 mod claim_data;
 mod claims;
 mod finished_work;
+mod past_values;
 mod protections;
 mod references;
 mod secrets;
@@ -262,7 +263,7 @@ async fn a_user_sees_only_readable_kinds_of_the_present_namespace() {
     fixture.store.propose_elsewhere(&Transaction { operations, ..Transaction::default() });
     let again = "
         create namespace team
-        create role reader --verb get,list --resource configmaps -n team
+        create role reader --verb get,list,update --resource configmaps -n team
         create rolebinding reader --role reader --user bob -n team
         create configmap new -n team
         delete configmap new -n team";

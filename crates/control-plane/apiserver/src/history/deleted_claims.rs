@@ -68,7 +68,7 @@ pub(super) async fn complete(
         };
         let Some(holder) = holder else { continue };
         if let Some(user) = user {
-            if !past.known.contains_key(&key) && !reader.may_get(CLAIMS.plural, &key.name) {
+            if !past.known.contains_key(&key) && !reader.may_see_values(CLAIMS.plural, &key.name) {
                 let obstacle =
                     format!("stays: its claim {} must come back first, and you may not read that", key.name);
                 findings.obstacles.insert(user.clone(), obstacle);

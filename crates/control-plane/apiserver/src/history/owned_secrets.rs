@@ -34,7 +34,7 @@ pub(super) async fn add(
             && reader.state.get(&key).is_none()
             && !past.known.contains_key(&key)
             && owners.find_owner(&Object::from_json_lossy(secret)).is_some()
-            && reader.may_get(SECRETS, &change.name)
+            && reader.may_see_values(SECRETS, &change.name)
         {
             past.known.insert(key, Some(secret.clone()));
             past.deletions.observe(&change, false);

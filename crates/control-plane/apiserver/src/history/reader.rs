@@ -1,6 +1,7 @@
 //! Reads the records that a user may see. No question gets a record in any other way.
 //!
-//! A user may see the records of the objects that the user may read now. A deleted namespace of the same name may
+//! A user may see who changed the objects that the user may read now. Their past values need the right to update them
+//! too: a password may have been taken out just before that reader came. A deleted namespace of the same name may
 //! have been another tenant's, so its records need the right to read in all namespaces.
 //!
 //! Only roles count. A node's own rights follow its present pods, and say nothing of earlier objects of the same name.
@@ -19,7 +20,7 @@ use xebec_history::{
 use xebec_rpc::v1::{self, HistoryRequest};
 use xebec_state::{Key, State};
 
-use super::check_size;
+use super::{HistoryQuestion, check_size};
 use crate::pipeline::{Selectors, attributes, refused};
 use crate::request::option_parsing::invalid;
 use crate::{AccessRequest, ApiServer, RequestContext, Store, Target, User};
@@ -59,6 +60,7 @@ impl<'a> HistoryReader<'a> {
         ctx: &RequestContext,
         wanted: &v1::Target,
         request: &HistoryRequest,
+        question: HistoryQuestion,
     ) -> Result<Self, ApiError> {
         server.store().barrier().await?;
         let state = server.state();
@@ -74,7 +76,7 @@ impl<'a> HistoryReader<'a> {
             Some(name) if only_namespace.is_some() => name.as_str(),
             _ => "",
         };
-        let resources = readable_resources(server, ctx, &state, target.as_ref(), rights_in)?;
+        let resources = readable_resources(server, ctx, &state, target.as_ref(), rights_in, question)?;
         let rights_in = rights_in.to_owned();
         ctx.audit.record_authorization(true);
         let query = HistoryQuery {
@@ -88,10 +90,14 @@ impl<'a> HistoryReader<'a> {
         Ok(Self { server, state, target, query, only_namespace, user: ctx.user.clone(), rights_in })
     }
 
-    /// Whether the user may see the records of an object of the core group, which the question has not asked for.
-    pub(super) fn may_get(&self, resource: &str, name: &str) -> bool {
-        let access = AccessRequest::new("get", "", resource, &self.rights_in, name);
-        self.server.authorizer().allows_by_role(&self.state, &self.user, &access)
+    /// Whether the user may see the past values of an object, by the storage name of its resource.
+    pub(super) fn may_see_values(&self, resource: &str, name: &str) -> bool {
+        let (group, plural) = resource.split_once('/').unwrap_or(("", resource));
+        let read = AccessRequest::new("get", group, plural, &self.rights_in, name);
+        let allows = |request: &AccessRequest<'_>| {
+            self.server.authorizer().allows_by_role(&self.state, &self.user, request)
+        };
+        allows(&read) && find_missing_write(&allows, &read).is_none()
     }
 
     /// Visits the records of a type, the newest first. Returns whether this master may lack some.
@@ -228,39 +234,62 @@ fn find_target(server: &ApiServer, state: &State, wanted: &v1::Target) -> Result
     Ok(Some(target))
 }
 
-/// The storage names of the wanted kinds that the user may read. `None` is everything, also kinds that are gone.
+/// The request to change what `read` reads, unless the user may make it.
+fn find_missing_write<'a>(
+    allows: &impl Fn(&AccessRequest<'_>) -> bool,
+    read: &AccessRequest<'a>,
+) -> Option<AccessRequest<'a>> {
+    let [update, patch] = ["update", "patch"].map(|verb| AccessRequest { verb, ..*read });
+    (!allows(&update) && !allows(&patch)).then_some(update)
+}
+
+/// The storage names of the wanted kinds about which the user may ask. `None` is everything, also kinds that are gone.
 fn readable_resources(
     server: &ApiServer,
     ctx: &RequestContext,
     state: &State,
     target: Option<&Target>,
     namespace: &str,
+    question: HistoryQuestion,
 ) -> Result<Option<Vec<String>>, ApiError> {
     let allows = |request: &AccessRequest<'_>| server.authorizer().allows_by_role(state, &ctx.user, request);
+    // A list of changes hides the values by itself.
+    let shows_values = question != HistoryQuestion::Changes;
+    let may_ask = |read: &AccessRequest<'_>| {
+        allows(read) && !(shows_values && find_missing_write(&allows, read).is_some())
+    };
+    let refuse = |read: &AccessRequest<'_>| match find_missing_write(&allows, read) {
+        Some(write) if shows_values && (allows(read) || read.resource == "*") => {
+            let mut refusal = refused(ctx, &write);
+            refusal.message.push_str(": past values need that right");
+            refusal
+        }
+        _ => refused(ctx, read),
+    };
     if let Some(target) = target {
         let verb = if target.name.is_empty() { "list" } else { "get" };
         let request = AccessRequest {
             namespace,
             ..attributes(verb, target, target.row.plural(), Selectors::default())
         };
-        return if allows(&request) {
+        return if may_ask(&request) {
             Ok(Some(vec![target.stored().row.storage_name().to_owned()]))
         } else {
-            Err(refused(ctx, &request))
+            Err(refuse(&request))
         };
     }
     let everything = AccessRequest::new("list", "*", "*", namespace, "");
-    if allows(&everything) {
+    if may_ask(&everything) {
         return Ok(None);
     }
     let kinds = server.kinds(state);
-    let listable = kinds
+    let in_scope = kinds
         .stored()
         .filter(|row| row.namespaced || namespace.is_empty() || row.storage_name() == NAMESPACES);
-    let listable = listable
-        .filter(|row| allows(&AccessRequest { group: row.group(), resource: row.plural(), ..everything }));
-    let names: Vec<String> = listable.map(|row| row.storage_name().to_owned()).collect();
-    if names.is_empty() { Err(refused(ctx, &everything)) } else { Ok(Some(names)) }
+    let permitted = in_scope
+        .filter(|row| may_ask(&AccessRequest { group: row.group(), resource: row.plural(), ..everything }));
+    let names: Vec<String> = permitted.map(|row| row.storage_name().to_owned()).collect();
+    if names.is_empty() { Err(refuse(&everything)) } else { Ok(Some(names)) }
 }
 
 fn parse_moment(text: &str, state: &State) -> Result<Option<Moment>, ApiError> {

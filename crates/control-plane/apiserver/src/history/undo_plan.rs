@@ -38,7 +38,7 @@ pub(super) async fn plan(mut reader: HistoryReader<'_>) -> Result<UndoPlan, ApiE
     let mut plan = UndoPlan::default();
     let mut bytes = 0;
     if reader.target.is_none() && reader.query.resources.is_some() {
-        plan.notes.push("the plan has only the kinds that you may list".to_owned());
+        plan.notes.push("the plan has only the kinds that you may list and update".to_owned());
     }
     plan.notes.extend(
         past.unknown

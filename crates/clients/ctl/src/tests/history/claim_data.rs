@@ -98,13 +98,13 @@ async fn a_set_comes_back_only_with_its_claims_even_if_those_went_first() {
     let (fixture, admin) = start_with_set().await;
     let changes = "
         delete -n team pvc/data-db-2 sts/db --wait=false
-        create role sets --verb get,list,create --resource statefulsets.apps -n team
+        create role sets --verb get,list,create,update --resource statefulsets.apps -n team
         create rolebinding sets --role sets --user bob -n team";
     prepare(&admin, changes).await;
     let bob = user(&fixture, "bob", "users").await;
     let mut output = transcript(&bob, "undo sts/db -n team").await;
     let grant = "
-        create role claims --verb get --resource persistentvolumeclaims -n team
+        create role claims --verb get,update --resource persistentvolumeclaims -n team
         create rolebinding claims --role claims --user bob -n team";
     prepare(&admin, grant).await;
     output += &transcript(&bob, "undo sts -n team --to 9:35 --yes").await;
