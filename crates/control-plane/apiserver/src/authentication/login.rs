@@ -5,6 +5,7 @@
 
 mod oidc;
 mod provider_keys;
+mod system_names;
 mod token_webhook;
 
 use std::net::IpAddr;
@@ -39,13 +40,8 @@ impl Authentication<'_> {
         let user = match settings.oidc.as_ref().filter(|provider| provider.issuer() == issuer) {
             Some(provider) => Box::pin(provider.authenticate(&settings.clock, token)).await,
             None => {
-                Box::pin(settings.token_webhook.as_ref()?.authenticate(
-                    settings,
-                    self.outbound,
-                    token,
-                    source,
-                ))
-                .await
+                let webhook = settings.token_webhook.as_ref()?;
+                Box::pin(webhook.authenticate(settings, self.outbound, token, source)).await
             }
         };
         Some(user.and_then(complete_user).map_err(|why| unauthorized(format!("invalid bearer token: {why}"))))

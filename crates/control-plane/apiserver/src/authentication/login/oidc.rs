@@ -13,6 +13,7 @@ use xebec_json::Value;
 
 use super::provider_keys::ProviderKeys;
 use super::read_optional_file;
+use super::system_names::SystemNames;
 use crate::User;
 use crate::authentication::signed_token::SignedToken;
 use crate::clock::Clock;
@@ -20,7 +21,7 @@ use crate::clock::Clock;
 /// How far the provider's clock may be ahead.
 const CLOCK_SKEW_SECONDS: f64 = 60.0;
 
-/// The table `oidc` of a master's configuration. The keys are kube-apiserver's `--oidc-*` flags.
+/// The table `oidc` of a master's configuration. All keys but the last are kube-apiserver's `--oidc-*` flags.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OidcConfig {
@@ -42,12 +43,16 @@ pub struct OidcConfig {
     /// Claims that must have exactly these values.
     #[serde(default)]
     pub required_claims: BTreeMap<String, String>,
+    /// The users and groups of the cluster's own, such as `system:masters`, that the provider may name.
+    #[serde(default)]
+    pub allowed_system_names: Vec<String>,
 }
 
 /// An OpenID provider. It is first contacted when one of its tokens arrives.
 pub struct OidcProvider {
     config: OidcConfig,
     keys: Arc<ProviderKeys>,
+    system_names: SystemNames,
 }
 
 impl OidcProvider {
@@ -63,6 +68,7 @@ impl OidcProvider {
         let keys = ProviderKeys::new(&config.issuer_url, ca_pem, Matcher::from_env()).map(Arc::new);
         Ok(Self {
             config: config.clone(),
+            system_names: SystemNames::new("oidc", &config.allowed_system_names),
             keys: keys.map_err(|why| format!("oidc.issuer_url or oidc.ca_file: {why}"))?,
         })
     }
@@ -78,7 +84,8 @@ impl OidcProvider {
             return Err("the provider has no such key, or cannot be reached".into());
         }
         let claims = keys.iter().find_map(|key| token.verified_claims(key));
-        self.config.user(&claims.ok_or("its signature is not valid")?, clock.now())
+        self.system_names
+            .restrict(self.config.user(&claims.ok_or("its signature is not valid")?, clock.now())?)
     }
 }
 

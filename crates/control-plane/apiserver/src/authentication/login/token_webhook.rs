@@ -15,6 +15,7 @@ use xebec_json::json;
 use xebec_model::{TokenReviewStatus, token_review, token_review_status, user_info};
 use xebec_shares::{SharedLimit, TenantShare};
 
+use super::system_names::SystemNames;
 use super::{CALL_TIMEOUT, read_optional_file};
 use crate::outbound::{ClientCredentials, Outbound, WebhookClient};
 use crate::{ApiServerSettings, User};
@@ -42,6 +43,9 @@ pub struct TokenWebhookConfig {
     pub token_file: Option<PathBuf>,
     /// How long an answer counts.
     pub cache_seconds: Option<u64>,
+    /// The users and groups of the cluster's own, such as `system:masters`, that the webhook may name.
+    #[serde(default)]
+    pub allowed_system_names: Vec<String>,
 }
 
 /// A webhook that authenticates tokens.
@@ -50,6 +54,7 @@ pub struct TokenWebhook {
     cache_seconds: u64,
     answers: Mutex<LruCache<String, CachedAnswer>>,
     calls: SharedLimit,
+    system_names: SystemNames,
 }
 
 #[derive(Clone)]
@@ -82,6 +87,7 @@ impl TokenWebhook {
             cache_seconds: config.cache_seconds.unwrap_or(DEFAULT_CACHE_SECONDS),
             answers: Mutex::new(LruCache::new(MAX_CACHED_TOKENS)),
             calls: SharedLimit::new("calls of the token webhook", MAX_CONCURRENT_CALLS, TenantShare::Half),
+            system_names: SystemNames::new("token_webhook", &config.allowed_system_names),
         })
     }
 
@@ -106,7 +112,7 @@ impl TokenWebhook {
                 user
             }
         };
-        user.ok_or_else(|| "the token webhook refused it".to_owned())
+        self.system_names.restrict(user.ok_or("the token webhook refused it")?)
     }
 
     async fn review(

@@ -101,7 +101,8 @@ async fn id_tokens_log_in_across_a_key_rotation() {
     let provider = TlsServer::start(provider_routes(keys.clone())).await;
     let ca = ca_file(&provider);
     let config = json!({"issuer_url": provider.url(""), "client_id": "xebec", "ca_file": ca.path(),
-        "username_claim": "email", "groups_claim": "teams", "required_claims": {"hd": "a.io"}});
+        "username_claim": "email", "groups_claim": "teams", "required_claims": {"hd": "a.io"},
+        "allowed_system_names": ["system:nodes"]});
     let config: OidcConfig = xebec_json::from_value(&config).expect("valid");
     let oidc = Some(OidcProvider::new(&config).expect("valid"));
     let rest =
@@ -113,6 +114,9 @@ async fn id_tokens_log_in_across_a_key_rotation() {
     let first = sign(&claims);
     let jane = r#"{"groups":["dev","system:authenticated"],"username":"jane@a.io"}"#;
     assert_eq!(log_in(&rest, &first).await, jane);
+    let mut usurper = claims.clone();
+    usurper["teams"] = json!(["dev", "system:masters"]);
+    assert_eq!(log_in(&rest, &sign(&usurper)).await, jane);
     for (claim, value, expected) in [
         ("aud", json!("other"), "another audience"),
         ("aud", json!(null), "another audience"),
@@ -120,6 +124,7 @@ async fn id_tokens_log_in_across_a_key_rotation() {
         ("nbf", json!(3_000_000_000_u64), "not valid yet"),
         ("hd", json!("b.io"), "required value"),
         ("email_verified", json!(false), "not verified"),
+        ("email", json!("system:kube-scheduler"), "only if oidc.allowed_system_names has it"),
         ("teams", json!("system:nodes"), "must log in with a certificate"),
     ] {
         let mut changed = claims.clone();
