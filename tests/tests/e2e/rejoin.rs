@@ -121,7 +121,7 @@ fn assert_unsafe_removals_are_refused(masters: &Masters) {
     assert_eq!(message, "error: there is no master \"m9\": the masters are m1, m2, m3");
 }
 
-/// The master's join token is still valid, but its name is taken.
+/// The master's name is taken, and its join token is used up.
 fn master_with_an_empty_data_dir_rejoins(masters: &mut Masters) {
     let baseline = ClusterBaseline::capture(masters);
     masters.kill("m2");
@@ -129,7 +129,7 @@ fn master_with_an_empty_data_dir_rejoins(masters: &mut Masters) {
     let message = startup_error(masters, "m2");
     assert!(message.contains("a master named \"m2\" is already a member: remove it first"), "{message}");
     write_marker(masters, "empty-folder");
-    assert_eq!(suggested_commands(&message), ["xctl cluster remove-master m2"]);
+    assert_eq!(suggested_commands(&message), ["xctl cluster remove-master m2", "xctl token create --master"]);
     run_suggested_commands(masters, "m2", &message);
     start_and_wait_for_rejoin(masters, "m2", &["empty-folder"]);
     baseline.assert_preserved(masters, "empty-folder");

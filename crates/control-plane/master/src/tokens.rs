@@ -29,6 +29,16 @@ pub(crate) enum TokenUse {
     Master,
 }
 
+impl TokenUse {
+    /// How many hosts may join if the token's creator names no number. A master gets all keys of the cluster.
+    fn default_uses(self) -> Option<u32> {
+        match self {
+            Self::Node => None,
+            Self::Master => Some(1),
+        }
+    }
+}
+
 /// A join token.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct JoinToken {
@@ -98,6 +108,7 @@ impl JoinToken {
     ) -> TokenRecord {
         let hash = hash(&self.secret);
         let description = description.to_owned();
+        let uses = uses.or(r#use.default_uses());
         TokenRecord { hash, r#use, expires, description, uses, used_by: Vec::new() }
     }
 
@@ -134,8 +145,10 @@ impl JoinToken {
             return Ok(None);
         }
         if record.used_by.len() >= uses as usize {
-            let why = "the token has no uses left: create a new one with `xctl token create`";
-            return Err(why.to_owned());
+            let option = if r#use == TokenUse::Master { " --master" } else { "" };
+            return Err(format!(
+                "the token has no uses left: create a new one with `xctl token create{option}`"
+            ));
         }
         record.used_by.push(holder.to_owned());
         Ok(Some(Transaction {
@@ -148,7 +161,7 @@ impl JoinToken {
     fn find(&self, r#use: TokenUse, state: &State, now: Timestamp) -> Result<(TokenRecord, u64), String> {
         let unknown = "the token is unknown: create a new one with `xctl token create`";
         let entry = state.get(&self.key()).ok_or(unknown)?;
-        let record: TokenRecord = serde_json::from_slice(&entry.value).map_err(|_| unknown)?;
+        let record = TokenRecord::decode(&entry.value).ok_or(unknown)?;
         // Both are hashes of random secrets, so the comparison's timing reveals nothing useful.
         if record.hash != hash(&self.secret) {
             return Err(unknown.to_owned());
@@ -168,6 +181,12 @@ impl JoinToken {
 }
 
 impl TokenRecord {
+    /// Release 0.4.0 stored tokens for masters without a limit.
+    fn decode(stored: &[u8]) -> Option<Self> {
+        let record: Self = serde_json::from_slice(stored).ok()?;
+        Some(Self { uses: record.uses.or(record.r#use.default_uses()), ..record })
+    }
+
     /// Encodes the record for the store.
     #[must_use]
     pub(crate) fn encode(&self) -> Vec<u8> {
@@ -195,7 +214,7 @@ pub(crate) fn remove_expired(state: &State, now: Timestamp) -> Vec<Operation> {
 
 fn records(state: &State) -> impl Iterator<Item = (String, TokenRecord)> {
     let entries = state.list(RESOURCE, None);
-    entries.filter_map(|(_, id, entry)| Some((id.to_string(), serde_json::from_slice(&entry.value).ok()?)))
+    entries.filter_map(|(_, id, entry)| Some((id.to_string(), TokenRecord::decode(&entry.value)?)))
 }
 
 impl fmt::Display for JoinToken {
@@ -269,6 +288,23 @@ mod tests {
         for holder in ["n1", "n2", "n3"] {
             assert_eq!(unlimited.count_use(TokenUse::Node, holder, &state, at(1)), Ok(None));
         }
+    }
+
+    #[test]
+    fn token_for_masters_works_once_unless_it_has_more_uses() {
+        let admitted = |uses: Option<u32>, is_of_earlier_release: bool| {
+            let (token, mut state) = state_with_token(TokenUse::Master, uses);
+            if is_of_earlier_release {
+                let record = TokenRecord { uses: None, ..token.record(TokenUse::Master, 100, None, "") };
+                apply(&mut state, vec![Operation::Put(token.key(), record.encode().into())]);
+            }
+            let joins = ["m2", "m3", "m4"].map(|holder| {
+                let counted = token.count_use(TokenUse::Master, holder, &state, at(1));
+                counted.map(|transaction| state.apply(&transaction.expect("counted"), 1)).is_ok()
+            });
+            joins.into_iter().filter(|is_admitted| *is_admitted).count()
+        };
+        assert_eq!([admitted(None, false), admitted(None, true), admitted(Some(2), false)], [1, 1, 2]);
     }
 
     /// Two masters may admit hosts concurrently, based on the same state.

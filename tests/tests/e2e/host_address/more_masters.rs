@@ -13,8 +13,9 @@ use super::{IsolatedHost, ip, xebec_command};
 
 pub(crate) fn node_follows_while_one_master_becomes_three_and_one_again(host: &mut IsolatedHost) {
     host.ensure_connected();
-    let command =
-        wait_for(host, "a token", || host.xctl(&["token", "create", "--master", "--print-join-command"]));
+    let command = wait_for(host, "a token", || {
+        host.xctl(&["token", "create", "--master", "--uses=2", "--print-join-command"])
+    });
     let mut m2 = join_master(host, &command, "m2", "10.96.0.2");
     let mut m3 = join_master(host, &command, "m3", "10.96.0.3");
     wait_for(host, "three voters", || {

@@ -39,7 +39,7 @@ pub(crate) struct CreateTokenArgs {
     /// The token's lifetime
     #[arg(long, value_parser = durations::parse, default_value = "24h")]
     pub(crate) ttl: Duration,
-    /// How many times the token can be used (default: unlimited)
+    /// How many times the token can be used (default: once for a master, unlimited for nodes)
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub(crate) uses: Option<u32>,
     /// A description of the token's purpose

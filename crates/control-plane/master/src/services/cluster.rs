@@ -275,7 +275,9 @@ impl MasterContext {
         let keys = self.keys();
         let serving_certificate = sign(keys.server_authority(), &request.serving_csr, MasterPort::Client)?;
         let peer_certificate = sign(keys.authority(), &request.peer_csr, MasterPort::Peer)?;
-        self.count_use(&token, TokenUse::Master, &request.raft_id.to_string(), now).await?;
+        // Only the same request counts as a repetition: others can learn the id.
+        self.count_use(&token, TokenUse::Master, &format!("{} {}", request.raft_id, request.peer_csr), now)
+            .await?;
         if is_new {
             self.node.add_learner(request.raft_id, member).await.map_err(api_error)?;
         }

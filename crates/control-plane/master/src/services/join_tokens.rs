@@ -30,7 +30,7 @@ impl MasterContext {
             ProtoUse::Node | ProtoUse::Unspecified => TokenUse::Node,
         };
         if request.uses > MAX_USES {
-            let why = format!("uses = {}: must be at most {MAX_USES}, or 0 for unlimited", request.uses);
+            let why = format!("uses = {}: must be at most {MAX_USES}, or 0 for the default", request.uses);
             return Err(bad_request(why));
         }
         let uses = Some(request.uses).filter(|uses| *uses > 0);
@@ -46,7 +46,7 @@ impl MasterContext {
         if let TransactionReply::Refused(_) = self.node.propose(&transaction).await.map_err(api_error)? {
             return Err(ApiError::new(Reason::Conflict, "another token has the same id: try again"));
         }
-        tracing::info!(user, id = token.id, ?r#use, uses, "created a join token");
+        tracing::info!(user, id = token.id, ?r#use, uses = record.uses, "created a join token");
         Ok(v1::CreateTokenResponse { token: token.to_string(), expires_at: format_unix_time(expires) })
     }
 

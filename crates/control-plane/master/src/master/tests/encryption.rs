@@ -48,7 +48,7 @@ impl IsolatedMaster {
         let purpose =
             CertificatePurpose::Client { name: "admin".into(), groups: vec!["system:masters".into()] };
         let (_, pem) = self.shared.keys().authority().issue(&purpose, self.shared.now()).expect("issued");
-        let mut message = v1::CreateTokenRequest::default();
+        let mut message = v1::CreateTokenRequest { uses: 3, ..Default::default() };
         message.set_use(v1::create_token_request::Use::Master);
         let request = request_with_certificate(certificate_der(&pem).ok(), message);
         let service = ClusterService(self.shared.clone());

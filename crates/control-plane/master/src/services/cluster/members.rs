@@ -83,7 +83,7 @@ pub(crate) fn is_new_member(members: &[MemberStatus], id: u64, joining: &Member)
     let name = &member.name;
     Err(format!(
         "a master named {name:?} is already a member: remove it first (`xctl cluster remove-master \
-         {name}`), or choose another name"
+         {name}`), or choose another name; if its token is used up, run `xctl token create --master`"
     ))
 }
 
