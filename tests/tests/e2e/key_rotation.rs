@@ -20,6 +20,7 @@ const READ: [&str; 3] = ["get", "namespace", "default"];
 pub(crate) fn run_suite() -> ExitCode {
     suite::run_side_by_side(independent_tests![
         revoked_certificate_is_refused_and_its_owner_gets_a_new_one,
+        restore_takes_revocations_and_locks_from_the_old_folder,
         rotation_fails_no_request_and_ends_old_credentials,
         master_that_is_down_holds_a_rotation_and_is_not_locked_out,
     ])
@@ -66,6 +67,31 @@ fn revoked_certificate_is_refused_and_its_owner_gets_a_new_one() {
     masters.names().iter().for_each(|name| masters.start(name));
     expect_refusal_by_all(&masters, &other, "revoked");
     masters.eventually("a new kubeconfig", || masters.xctl().run(&READ));
+}
+
+fn restore_takes_revocations_and_locks_from_the_old_folder() {
+    let mut masters = Masters::one();
+    let leaked = leak(&masters, "m1");
+    let data = masters.data_dir("m1");
+    let [backup, passphrase] =
+        ["backup", "passphrase"].map(|name| masters.dir().join(name).display().to_string());
+    write_private(Path::new(&passphrase), "three masts");
+    let with_passphrase = |masters: &Masters, words: &[&str]| {
+        masters
+            .xctl()
+            .run(&[&["cluster"], words, &["--passphrase-file", &passphrase]].concat())
+            .expect("it works")
+    };
+    with_passphrase(&masters, &["backup", &backup]);
+    masters.xctl().run(&["node", "lock", "stolen"]).expect("locked");
+    masters.xctl().run(&["certificate", "revoke", &leaked.to_string_lossy()]).expect("revoked");
+    masters.kill("m1");
+    fs::rename(&data, data.with_extension("old")).expect("moved aside");
+    with_passphrase(&masters, &["restore", &backup, "--data-dir", &data.to_string_lossy()]);
+    masters.start("m1");
+    expect_refusal_by_all(&masters, &leaked, "revoked");
+    let locks = masters.eventually("a new kubeconfig", || masters.xctl().run(&["node", "locks"]));
+    assert!(locks.contains("stolen"), "{locks}");
 }
 
 fn rotation_fails_no_request_and_ends_old_credentials() {

@@ -1,6 +1,7 @@
 //! Makes this master a member of a cluster: it creates a new cluster, joins an existing one, or
 //! continues with the identity in its data folder.
 
+mod earlier_folders;
 mod existing_cluster;
 pub(crate) mod file_check;
 pub(crate) mod file_repair;

@@ -9,6 +9,7 @@ mod master_port;
 mod port_tls;
 mod requested_certificate;
 mod reserved_addresses;
+pub(crate) mod revocation_copy;
 mod rotation;
 mod sealing_key;
 mod serving;

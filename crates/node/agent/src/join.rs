@@ -13,6 +13,7 @@ pub(crate) mod membership;
 pub(crate) mod nat;
 pub(crate) mod pki;
 pub(crate) mod renewal;
+pub(crate) mod revocations;
 
 use std::fs;
 use std::path::Path;

@@ -22,10 +22,10 @@ use xebec_rpc::v1::nodes_client::NodesClient;
 use xebec_rpc::v1::session_down::Message;
 
 use self::tunnel::TunnelServer;
-use crate::join::cluster_domain;
 use crate::join::external_masters::ExternalMasters;
 use crate::join::masters::update_masters;
 use crate::join::pki::NodePki;
+use crate::join::{cluster_domain, revocations};
 
 /// The bounds of the interval of heartbeats, whatever a master asks for.
 const MIN_HEARTBEAT_SECONDS: u32 = 1;
@@ -97,6 +97,7 @@ impl MasterSession {
             node_name: self.node_name.clone(),
             boot_id: rand::random::<u64>().to_string(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            revocations: revocations::read(&self.pki).into(),
         };
         let ended = |_| Status::unavailable("the master closed the connection");
         outgoing.send(message(v1::session_up::Message::Hello(hello))).await.map_err(ended)?;
@@ -142,6 +143,9 @@ impl MasterSession {
                 self.follow_masters(masters.client_addresses, &masters.external_masters).await;
                 if let Err(error) = cluster_domain::record(&self.pki, &masters.cluster_domain) {
                     tracing::warn!(%error, "failed to record the cluster's domain");
+                }
+                if let Err(error) = revocations::record(&self.pki, &masters.revocations) {
+                    tracing::warn!(%error, "failed to record the revoked certificates");
                 }
                 self.encrypts_all.send_replace(masters.encrypt_pod_traffic);
                 self.cluster_cidr.send_replace(masters.pod_cidr);

@@ -16,7 +16,7 @@ use xebec_raft::EncryptionPlan;
 use xebec_raft::identity::Identity;
 use xebec_state::{Key, State, Transaction};
 
-use super::{member_from_config, random_id, successor, write_founder_files};
+use super::{earlier_folders, member_from_config, random_id, successor, write_founder_files};
 use crate::admin;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
@@ -65,6 +65,7 @@ async fn install_archive(
 
     let identity = Identity::new(random_id(), &uuid::Uuid::new_v4().to_string());
     let epoch = revision_bound(state.revision() + 1, taken_at_us, now.as_microsecond());
+    earlier_folders::keep_shut_out(config, &sealing_key, taken_at_us, &mut state).await;
     let operations = xebec_volume_operations::plan_restored_state(&state, stored_cluster_id(&state));
     if !operations.is_empty() {
         state.apply(&Transaction { operations, ..Transaction::default() }, 0);

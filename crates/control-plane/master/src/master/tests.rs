@@ -4,6 +4,7 @@ mod data_folder;
 mod encryption;
 mod node_joins;
 mod own_threads;
+mod revocations;
 mod signed_requests;
 mod upgrade;
 

@@ -24,6 +24,7 @@ use crate::agents::node_name_claim::{self, NodeNameClaim};
 use crate::cluster_settings;
 use crate::further_addresses::FurtherAddresses;
 use crate::master::MasterContext;
+use crate::pki::revocation_copy;
 use crate::pki::{CertificatePurpose, requested_key};
 use crate::ports::connections::MIN_STAY;
 use crate::services::node_locks;
@@ -93,6 +94,8 @@ impl v1::nodes_server::Nodes for NodesService {
             let why = format!("node {node:?} may not open a session as {:?}", hello.node_name);
             return Err(to_status(&ApiError::new(Reason::Forbidden, why)));
         }
+        // The first message of the session replaces the node's copy.
+        self.0.adopt_revocations(&node, &hello.revocations).await.map_err(|error| to_status(&error))?;
         let id = rand::random();
         let outbound = self.0.sessions.open(&node, id);
         tracing::info!(node, version = hello.version, "a node opened its session");
@@ -283,6 +286,7 @@ impl MasterContext {
             cluster_domain: settings.domain().to_owned(),
             external_masters: external_masters.collect(),
             heartbeat_seconds: HeartbeatPace::current(&self.node).seconds,
+            revocations: revocation_copy::encode(&self.node.state(), &self.sealing_key).into(),
         };
         v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) }
     }

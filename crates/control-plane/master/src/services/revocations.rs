@@ -11,7 +11,9 @@ use xebec_state::{Operation, Transaction};
 
 use super::cluster::api_error;
 use crate::master::MasterContext;
-use crate::pki::{CertificateAuthority, MASTERS_GROUP, MasterPort, certificate_der, pem_certificates};
+use crate::pki::{
+    CertificateAuthority, MASTERS_GROUP, MasterPort, certificate_der, pem_certificates, revocation_copy,
+};
 use xebec_apiserver::store::put_json;
 
 /// No certificate of a user is valid for longer, so an older revocation has no effect.
@@ -51,6 +53,22 @@ impl MasterContext {
             "revoked certificates"
         );
         Ok(v1::RevokeCertificateResponse { revocation: Some(to_wire(revocation)) })
+    }
+
+    /// Takes the revocations from a node's copy that a restore has lost.
+    pub(super) async fn adopt_revocations(&self, node: &str, copy: &[u8]) -> Result<(), ApiError> {
+        let mut known = revocation_copy::decode(copy, &self.sealing_key);
+        known.retain(|revocation| self.now().duration_since(revocation.revoked_at) <= RETENTION);
+        let operations = revocation_copy::plan_missing(&self.node.state(), known);
+        if !operations.is_empty() {
+            let count = operations.len();
+            self.node
+                .propose(&Transaction { operations, ..Transaction::default() })
+                .await
+                .map_err(api_error)?;
+            tracing::info!(node, count, "took revocations from a node");
+        }
+        Ok(())
     }
 
     pub(super) async fn list_revocations(&self) -> Result<Vec<v1::Revocation>, ApiError> {

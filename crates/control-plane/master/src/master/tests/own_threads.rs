@@ -48,7 +48,7 @@ async fn busy_requests_delay_neither_writes_nor_heartbeats() {
     TestMaster { shared, tasks, dir }.stop().await;
 }
 
-fn agent_endpoint(master: &MasterContext) -> Endpoint {
+pub(super) fn agent_endpoint(master: &MasterContext) -> Endpoint {
     let purpose =
         CertificatePurpose::Client { name: "system:node:n1".into(), groups: vec!["system:nodes".into()] };
     let keys = master.keys();
