@@ -10,6 +10,7 @@
 //! restores what other programs removed. If nothing differs, it wakes no `NetworkWatch`.
 
 mod addresses;
+mod connection_tracking;
 mod firewall;
 mod forwarding;
 mod host_links;
@@ -103,6 +104,7 @@ impl PodNetwork {
         let mut last = self.last_sync.lock().await;
         let mut warnings = forwarding::enable(network.pod_cidrs.iter().any(|range| range.contains(':')));
         let outcome = self.sync(network, find_process, &mut last, &mut warnings).await;
+        warnings.extend(connection_tracking::raise_limits());
         for warning in warnings.iter().filter(|warning| !last.warnings.contains(warning)) {
             tracing::warn!("{warning}");
         }
