@@ -26,6 +26,7 @@ pub(crate) fn run_suite() -> ExitCode {
         test_cases![
             deployment_pulls_with_the_secret_of_its_service_account,
             pod_starts_once_its_secret_is_corrected,
+            another_namespace_needs_a_login_of_its_own,
             failed_pulls_are_explained,
             only_always_follows_a_moved_tag,
             later_layer_keeps_the_mode_of_tmp_for_a_lower_case_user,
@@ -66,6 +67,27 @@ fn pod_starts_once_its_secret_is_corrected(cluster: &RegistryDemo) {
     for text in [log, cluster.xctl("get events")] {
         assert!(!text.contains("wrong-horse") && !text.contains(PASSWORD), "{text}");
     }
+}
+
+fn another_namespace_needs_a_login_of_its_own(cluster: &RegistryDemo) {
+    let image = cluster.push("walled:1", "inside");
+    cluster.run_pod("owner", &image, &json!({}));
+    cluster.wait_for_output("logs owner", "inside");
+    cluster.run_pod("neighbor", &image, &json!({"imagePullSecrets": []}));
+    cluster.wait_for_output("logs neighbor", "inside");
+    cluster.xctl("create namespace outside");
+    for (policy, state) in
+        [("IfNotPresent", "imagePullSecrets"), ("Never", "was not pulled for this namespace")]
+    {
+        let name = policy.to_lowercase();
+        let container = json!({"name": "main", "image": image, "imagePullPolicy": policy});
+        cluster.apply(
+            &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "outside", "name": name},
+            "spec": {"nodeName": "n2", "containers": [container]}}),
+        );
+        cluster.wait_for_output(&format!("why pod/{name} -n outside"), state);
+    }
+    cluster.xctl("delete pods --all -n outside");
 }
 
 fn failed_pulls_are_explained(cluster: &RegistryDemo) {

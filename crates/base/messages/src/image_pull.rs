@@ -4,6 +4,8 @@ use super::after;
 
 /// What the message for [`ImageProblem::NotOnNode`] says of the image.
 pub const NOT_ON_NODE: &str = "is not on this node";
+/// What the message for [`ImageProblem::Withheld`] says of the image.
+pub const WITHHELD: &str = "was not pulled for this namespace";
 const PULL_ERROR: &str = "ErrImagePull: ";
 
 /// The cause of a failed pull. The message starts with its text and a colon.
@@ -59,6 +61,8 @@ pub enum ImageProblem {
     PullFailed(PullErrorKind),
     /// The node lacks the image, and does not pull it.
     NotOnNode,
+    /// The node has it only for other namespaces, and may not pull it.
+    Withheld,
     /// Anything else, such as an image that cannot be read.
     Other,
 }
@@ -70,6 +74,7 @@ impl ImageProblem {
         match PullErrorKind::ALL.into_iter().find(|kind| cause.starts_with(&format!("{kind}: "))) {
             Some(kind) => Self::PullFailed(kind),
             None if cause.contains(NOT_ON_NODE) => Self::NotOnNode,
+            None if cause.contains(WITHHELD) => Self::Withheld,
             None => Self::Other,
         }
     }

@@ -367,11 +367,11 @@ impl Runtime for FakeRuntime {
 
     async fn pull_image(
         &self,
-        _namespace: &str,
+        namespace: &str,
         image: &str,
         credentials: &[Credentials],
     ) -> Result<ImageInfo, PullError> {
-        self.pull(image, credentials).await
+        self.pull(namespace, image, credentials).await
     }
 
     async fn collect_images(&self, wanted: &[String]) -> Result<Vec<ImageInfo>, RuntimeError> {

@@ -6,6 +6,7 @@
 //! therefore complete and verified.
 
 mod archive;
+mod audience;
 mod decode;
 mod digest;
 mod encode;
@@ -29,6 +30,7 @@ mod system;
 #[cfg(test)]
 mod tests;
 
+pub use audience::ImageAudience;
 pub use digest::Digest;
 pub use layer::{ArchiveRoom, unpack_volume};
 pub(crate) use loaded_libraries::loaded_libraries;

@@ -150,7 +150,8 @@ pub trait Runtime: Send + Sync + 'static {
 
     /// Asks the mirrors and the registry for an image, and downloads what is missing. A pinned image
     /// is returned without a request. `credentials` are tried in order, before the node's own.
-    /// Dropping the future cancels the pull and keeps the finished layers. Its memory counts for `namespace`.
+    /// Dropping the future cancels the pull and keeps the finished layers. Its memory counts for `namespace`,
+    /// which joins the image's audience.
     async fn pull_image(
         &self,
         namespace: &str,

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::SandboxSpec;
+use crate::image::ImageAudience;
 
 /// A sandbox and its containers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,6 +100,8 @@ pub struct ImageInfo {
     pub size_bytes: u64,
     /// Whether it was imported. Pulls do not replace such an image, and garbage collection keeps it.
     pub pinned: bool,
+    /// Whose pods may run it without a word from its registry.
+    pub audience: ImageAudience,
     /// When it was last stored, pulled or used by a pod.
     pub last_used: Option<Timestamp>,
 }

@@ -24,6 +24,12 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
     );
     let (problem, fix) = if let ImageProblem::PullFailed(kind) = image_problem {
         (format!("cannot be pulled ({cause})"), pull_fix(facts, pod, image, kind))
+    } else if image_problem == ImageProblem::Withheld {
+        let fix = format!(
+            "Set the imagePullPolicy IfNotPresent, with imagePullSecrets if the image is private, or run `xebec \
+             image pull` on {node}."
+        );
+        (format!("is on node {node}, but {}, and the imagePullPolicy is Never", image_pull::WITHHELD), fix)
     } else if let Some(reason) = reason_for_not_pulling(container, image_problem) {
         let fix = format!("Correct the name if it is misspelled, or import the image {import}.");
         (format!("is not on node {node}, and {reason}"), fix)

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{Behavior, FakeRuntime};
 use crate::ImageInfo;
-use crate::image::{Credentials, PullError, PullErrorKind};
+use crate::image::{Credentials, ImageAudience, PullError, PullErrorKind};
 
 #[derive(Debug, Default)]
 pub(super) struct FakeRegistry {
@@ -17,6 +17,8 @@ pub(super) struct FakeRegistry {
     active: Arc<()>,
     /// The local images that are not pinned.
     pub(super) pulled: BTreeSet<String>,
+    /// Those of them that were pulled with credentials.
+    pub(super) audiences: BTreeMap<String, ImageAudience>,
     pub(super) wanted: Option<Vec<String>>,
 }
 
@@ -46,7 +48,12 @@ impl FakeRuntime {
         self.lock().registry.wanted.clone()
     }
 
-    pub(super) async fn pull(&self, name: &str, credentials: &[Credentials]) -> Result<ImageInfo, PullError> {
+    pub(super) async fn pull(
+        &self,
+        namespace: &str,
+        name: &str,
+        credentials: &[Credentials],
+    ) -> Result<ImageInfo, PullError> {
         let ((behavior, pull_time), _active) = {
             let mut state = self.lock();
             state.calls.push(format!("pull_image {name}"));
@@ -64,6 +71,13 @@ impl FakeRuntime {
         let mut state = self.lock();
         state.images.insert(name.to_owned(), behavior);
         state.registry.pulled.insert(name.to_owned());
+        if credentials.is_empty() {
+            state.registry.audiences.remove(name);
+        } else {
+            let earlier = state.registry.audiences.remove(name);
+            let puller = ImageAudience::Namespaces([namespace.to_owned()].into());
+            state.registry.audiences.insert(name.to_owned(), earlier.into_iter().chain([puller]).collect());
+        }
         Ok(state.image_info(name).expect("the image was just added"))
     }
 }

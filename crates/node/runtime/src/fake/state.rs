@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use super::Behavior;
 use super::pulls::FakeRegistry;
 use crate::cgroup::check_memory_limit;
+use crate::image::ImageAudience;
 use crate::{
     CgroupUsage, ContainerPhase, ContainerSpec, ContainerState, ContainerUsage, DiskUsage, ImageInfo,
     LayerUsage, NodeNetwork, Resources, RuntimeError, Sandbox, SandboxSpec,
@@ -278,6 +279,7 @@ impl FakeState {
             digest: DIGEST.into(),
             size_bytes: 1024,
             pinned: !self.registry.pulled.contains(name),
+            audience: self.registry.audiences.get(name).cloned().unwrap_or(ImageAudience::Everybody),
             last_used: None,
         })
     }

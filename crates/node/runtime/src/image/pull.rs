@@ -26,7 +26,9 @@ use self::resolve::{RemoteImage, RemoteLayer, resolve};
 use self::unpacker::LayerUnpacker;
 use super::layer::ADMINISTRATOR;
 use super::registry::{Endpoint, HttpClient, Repository, RetryPolicy, plan_endpoints};
-use super::{Credentials, Digest, ImageName, ImageStore, PullError, PullErrorKind, RegistriesConfig};
+use super::{
+    Credentials, Digest, ImageAudience, ImageName, ImageStore, PullError, PullErrorKind, RegistriesConfig,
+};
 use crate::blocking::run_blocking;
 use crate::{ImageInfo, RuntimeError};
 
@@ -78,7 +80,7 @@ impl ImagePuller {
         }
         let mut errors = Vec::new();
         for endpoint in plan_endpoints(&self.registries, &name, credentials)? {
-            match Box::pin(self.pull_from_endpoint(tenant, &endpoint, &name)).await {
+            match Box::pin(self.pull_from_endpoint(tenant, credentials, &endpoint, &name)).await {
                 Ok(image) => return Ok(image),
                 Err(error) if error.kind == PullErrorKind::Disk => {
                     // The finished layers would keep the disk full.
@@ -96,16 +98,26 @@ impl ImagePuller {
     async fn pull_from_endpoint(
         &self,
         tenant: &str,
+        tenants_credentials: &[Credentials],
         endpoint: &Endpoint,
         name: &ImageName,
     ) -> Result<ImageInfo, PullError> {
-        use PullErrorKind::{Credentials, NotFound, RateLimit};
+        use PullErrorKind::{NotFound, RateLimit};
         let http = HttpClient::new(endpoint.clone(), self.retry).await?;
         let mut credentials = endpoint.credentials.iter();
         loop {
-            match self.pull_from_repository(tenant, &Repository::new(&http, credentials.next()), name).await {
+            let login = credentials.next();
+            // What the node can pull by itself, it would pull for anybody.
+            let puller =
+                if tenant != ADMINISTRATOR && login.is_some_and(|it| tenants_credentials.contains(it)) {
+                    ImageAudience::Namespaces([tenant.to_owned()].into())
+                } else {
+                    ImageAudience::Everybody
+                };
+            match self.pull_from_repository(tenant, puller, &Repository::new(&http, login), name).await {
                 // These answers can depend on the account.
-                Err(PullError { kind: Credentials | NotFound | RateLimit, .. }) if credentials.len() > 0 => {}
+                Err(PullError { kind: PullErrorKind::Credentials | NotFound | RateLimit, .. })
+                    if credentials.len() > 0 => {}
                 result => return result,
             }
         }
@@ -114,15 +126,20 @@ impl ImagePuller {
     async fn pull_from_repository(
         &self,
         tenant: &str,
+        puller: ImageAudience,
         repository: &Repository<'_>,
         name: &ImageName,
     ) -> Result<ImageInfo, PullError> {
         let reference = name.digest_or_tag();
         if let Ok(Some(known)) = self.with_store(name, ImageStore::registry_digest).await
-            && repository.peek_digest(&reference).await == Some(known)
-            && let Ok(unchanged) = self.with_store(name, ImageStore::refresh).await
+            && repository.peek_digest(&reference).await.as_ref() == Some(&known)
         {
-            return Ok(unchanged);
+            let puller = puller.clone();
+            let confirmed =
+                self.with_store(name, move |store, name| store.confirm_pull(name, &known, puller));
+            if let Ok(unchanged) = confirmed.await {
+                return Ok(unchanged);
+            }
         }
         let RemoteImage { registry_digest, manifest, config, layers } =
             resolve(repository, &reference).await?;
@@ -140,7 +157,7 @@ impl ImagePuller {
         self.with_store(name, move |store, name| {
             // Protects the layers up to the commit, even if the pull is canceled now.
             let _staging = staging;
-            store.commit_pull(name, registry_digest, &config, &manifest)
+            store.commit_pull(name, registry_digest, &config, &manifest, puller)
         })
         .await
     }

@@ -1,9 +1,9 @@
-//! The names of images: where they came from, and when their image was last used.
+//! The names of images: where they came from, who may use them, and when their image was last used.
 //!
 //! A name is pinned unless a pull wrote it, so all names of earlier releases are pinned. The time of
 //! the last use is the modification time of the manifest, which can be set on a full disk.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::path::PathBuf;
 
@@ -11,8 +11,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::store::read_json;
-use super::{Digest, Image, ImageName, ImageStore, ProcessConfig};
-use crate::{ImageInfo, RuntimeError};
+use super::{Digest, Image, ImageAudience, ImageName, ImageStore, ProcessConfig};
+use crate::{ImageInfo, RuntimeError, Sandbox};
 
 /// A name that refers to an image.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -22,6 +22,9 @@ pub(super) struct ImageReference {
     /// For a pulled name, the index or manifest that the registry had under it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) registry_digest: Option<Digest>,
+    /// For a pulled name, who has shown the right to pull it. Release 0.4.0 did not record that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) audience: Option<ImageAudience>,
 }
 
 impl ImageStore {
@@ -74,13 +77,16 @@ impl ImageStore {
         let mut names: Vec<String> = references.iter().map(|reference| reference.name.clone()).collect();
         names.sort();
         let modified = fs::metadata(self.blob_path(&image.digest)).and_then(|metadata| metadata.modified());
+        // An image without a name was imported, since a pulled one keeps its digest as a name.
+        let pinned =
+            references.is_empty() || references.iter().any(|reference| reference.registry_digest.is_none());
+        let audiences = references.iter().filter_map(|reference| reference.audience.clone());
         ImageInfo {
             names,
             digest: image.digest.to_string(),
             size_bytes: image.size_bytes,
-            // An image without a name was imported, since a pulled one keeps its digest as a name.
-            pinned: references.is_empty()
-                || references.iter().any(|reference| reference.registry_digest.is_none()),
+            pinned,
+            audience: if pinned { ImageAudience::Everybody } else { audiences.collect() },
             last_used: modified.ok().and_then(|time| time.try_into().ok()),
         }
     }
@@ -113,8 +119,53 @@ impl ImageStore {
         Ok(self.reference(&name.to_string())?.and_then(|reference| reference.registry_digest))
     }
 
+    /// Records that the registry, which still has `registry_digest` under this name, has admitted a puller.
+    pub(super) fn confirm_pull(
+        &self,
+        name: &ImageName,
+        registry_digest: &Digest,
+        puller: ImageAudience,
+    ) -> Result<ImageInfo, RuntimeError> {
+        let _lock = self.lock()?;
+        let is_same =
+            |reference: &ImageReference| reference.registry_digest.as_ref() == Some(registry_digest);
+        let Some(reference) = self.reference(&name.to_string())?.filter(is_same) else {
+            return Err(RuntimeError::ImageNotFound { image: name.to_string() });
+        };
+        let audience = Some(reference.audience.clone().into_iter().chain([puller]).collect());
+        if audience != reference.audience {
+            self.put_reference(&ImageReference { audience, ..reference })?;
+        }
+        self.refresh(name)
+    }
+
+    /// Gives each image that has no audience yet to the namespaces whose containers use it.
+    pub(crate) fn record_present_users(&self, sandboxes: &[Sandbox]) -> Result<(), RuntimeError> {
+        let mut unrecorded = self.references()?;
+        unrecorded.retain(|reference| reference.registry_digest.is_some() && reference.audience.is_none());
+        if unrecorded.is_empty() {
+            return Ok(());
+        }
+        let mut users: BTreeMap<Digest, BTreeSet<String>> = BTreeMap::new();
+        for sandbox in sandboxes {
+            for name in sandbox.containers.iter().filter_map(|container| container.image.parse().ok()) {
+                if let Some(manifest) = self.manifest_digest(&name)? {
+                    users.entry(manifest).or_default().insert(sandbox.namespace.clone());
+                }
+            }
+        }
+        let _lock = self.lock()?;
+        unrecorded.into_iter().try_for_each(|reference| {
+            let namespaces = users.get(&reference.manifest).cloned().unwrap_or_default();
+            self.put_reference(&ImageReference {
+                audience: Some(ImageAudience::Namespaces(namespaces)),
+                ..reference
+            })
+        })
+    }
+
     /// Marks an image as used, and describes it.
-    pub(super) fn refresh(&self, name: &ImageName) -> Result<ImageInfo, RuntimeError> {
+    fn refresh(&self, name: &ImageName) -> Result<ImageInfo, RuntimeError> {
         if let Some(manifest) = self.manifest_digest(name)? {
             self.mark_used(&manifest, Timestamp::now());
         }
@@ -129,6 +180,7 @@ impl ImageStore {
         registry_digest: Digest,
         config: &[u8],
         manifest: &[u8],
+        puller: ImageAudience,
     ) -> Result<ImageInfo, RuntimeError> {
         let _lock = self.lock()?;
         if let Some(imported) = self.find_pinned(name) {
@@ -146,10 +198,14 @@ impl ImageStore {
         }
         self.put_blob(config)?;
         let manifest = self.put_blob(manifest)?;
+        // Whoever has pulled an earlier image of this name may have lost the right since.
+        let same_image =
+            self.reference(&name.to_string()).ok().flatten().filter(|it| it.manifest == manifest);
         self.put_reference(&ImageReference {
             name: name.to_string(),
             manifest,
             registry_digest: Some(registry_digest),
+            audience: Some(same_image.and_then(|it| it.audience).into_iter().chain([puller]).collect()),
         })?;
         self.refresh(name)
     }

@@ -6,7 +6,7 @@
 //! images/blobs/<hex>            manifests and configs
 //! images/layers/<hex>/          an unpacked layer, named by its diff id
 //! images/folders/<hex>/         the folder layer of a stack of layers
-//! images/refs/<hex of name>     {"name", "manifest"}, and "registry_digest" if it was pulled
+//! images/refs/<hex of name>     {"name", "manifest"}, and "registry_digest" and "audience" if it was pulled
 //! images/leases/<owner>         the layers that a running container uses
 //! images/tmp/                   incomplete files and directories
 //! images/tmp/pull-<random>/     the incomplete layers of a pull
@@ -222,6 +222,7 @@ impl ImageStore {
                 name: name.to_string(),
                 manifest: digest.clone(),
                 registry_digest: None,
+                audience: None,
             })
         })
     }

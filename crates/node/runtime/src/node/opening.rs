@@ -64,6 +64,11 @@ impl NodeRuntime {
         };
         runtime.apply_node_limits().await;
         runtime.adopt().await?;
+        let sandboxes = Vec::from_iter(runtime.sandboxes().values().map(|entry| entry.sandbox.clone()));
+        let store = runtime.shared.store.clone();
+        if let Err(error) = run_blocking(move || store.record_present_users(&sandboxes)).await {
+            tracing::warn!(%error, "cannot record who uses the images; their registries will be asked");
+        }
         Ok(runtime)
     }
 }

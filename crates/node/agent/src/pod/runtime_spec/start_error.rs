@@ -50,6 +50,15 @@ impl StartError {
         Self { cause: StartFailure::NeverPulled, message }
     }
 
+    pub(crate) fn withheld_image(image: &str) -> Self {
+        let message = format!(
+            "Container image {image:?} {}, and the pull policy is Never: use IfNotPresent, or run `xebec image \
+             pull` on the node",
+            image_pull::WITHHELD
+        );
+        Self { cause: StartFailure::NeverPulled, message }
+    }
+
     pub(crate) fn pull_failed(image: &str, message: String) -> Self {
         Self { cause: StartFailure::PullFailed { image: image.to_owned() }, message }
     }

@@ -85,6 +85,10 @@ impl PodWorker {
             image.parse::<ImageName>().map_err(|error| StartError::invalid_image_name(image, &error))?;
         let present = self.node.runtime.image_status(image).await;
         let present = present.map_err(|error| StartError::from_runtime_error(&error, bound, container))?;
+        // For another namespace, a private image is as good as missing until its registry has accepted that one's login.
+        let is_withheld =
+            present.as_ref().is_some_and(|image| !image.audience.includes(bound.object.namespace()));
+        let present = if is_withheld { None } else { present };
         let last_pull = self.history.last_pull(container, image).map(|pull| &pull.state);
         let now = self.node.clock.now();
         match pull_policy::decide(self.effective_pull_policy(image, policy), present.as_ref(), last_pull, now)
@@ -99,6 +103,7 @@ impl PodWorker {
                 self.start_pull(bound, container, image, name);
                 Ok(Poll::Pending)
             }
+            ImageDecision::RefusePull if is_withheld => Err(StartError::withheld_image(image)),
             ImageDecision::RefusePull => Err(StartError::never_pulled(image)),
             ImageDecision::ReportFailure { cause } => {
                 self.history.record_pull_backoff(container, image, cause.clone(), now);

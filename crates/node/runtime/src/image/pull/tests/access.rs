@@ -36,6 +36,67 @@ async fn private_registry_needs_its_ca_and_a_password() {
 }
 
 #[tokio::test]
+async fn a_private_image_is_for_the_namespaces_that_the_registry_has_admitted() {
+    let options = RegistryOptions { tls: false, password: true };
+    let registry = Registry::start(Ipv4Addr::LOCALHOST.into(), options).expect("starts");
+    let name = push(&registry, "app", &[TestLayer::new("file", 1)]);
+    let node = TestNode::new();
+    let audience = |name: &str| {
+        let audience = node.store.status(name).expect("readable").expect("present").audience;
+        ["shop", "blog", "intruder"].map(|namespace| audience.includes(namespace))
+    };
+    let login = [password(PASSWORD)];
+    let first = node.puller.pull_for("shop", &name, &login).await.expect("admitted");
+    assert_eq!(audience(&name), [true, false, false]);
+    node.puller.pull_for("intruder", &name, &[password("wrong")]).await.expect_err("refused");
+    node.puller.pull_for("blog", &name, &login).await.expect("admitted");
+    assert_eq!(audience(&name), [true, true, false]);
+
+    push(&registry, "app", &[TestLayer::new("newer", 1)]);
+    node.puller.pull_for("shop", &name, &login).await.expect("admitted");
+    assert_eq!(audience(&name), [true, false, false], "the tag has moved");
+    assert_eq!(
+        audience(&format!("other.example/any@{}", first.digest)),
+        [true, true, false],
+        "by its digest"
+    );
+    node.puller.pull(&name, &login).await.expect("the administrator's pull");
+    assert_eq!(audience(&name), [true, true, true]);
+}
+
+#[tokio::test]
+async fn an_image_of_the_previous_release_goes_to_the_namespaces_that_run_it() {
+    let registry = start_registry();
+    let [used, unused] = ["used", "unused"].map(|name| push(&registry, name, &[TestLayer::new(name, 1)]));
+    let node = TestNode::new();
+    for name in [&used, &unused] {
+        node.pull(name).await;
+    }
+    for mut reference in node.store.references().expect("readable") {
+        reference.audience = None;
+        node.store.put_reference(&reference).expect("written");
+    }
+    let sandbox = |namespace: &str| {
+        let container = crate::ContainerState {
+            id: "main".into(),
+            image: used.clone(),
+            image_id: String::new(),
+            pid: 1,
+            started_at: jiff::Timestamp::UNIX_EPOCH,
+            phase: crate::ContainerPhase::Running,
+        };
+        let spec = crate::SandboxSpec { namespace: namespace.into(), ..Default::default() };
+        crate::Sandbox { containers: vec![container], ..crate::Sandbox::new(&spec, Vec::new(), 1, true) }
+    };
+    for namespace in ["shop", "later"] {
+        node.store.record_present_users(&[sandbox(namespace)]).expect("recorded");
+    }
+    let audiences =
+        [used, unused].map(|name| node.store.status(&name).expect("readable").expect("present").audience);
+    assert_eq!(audiences, [ImageAudience::Namespaces(["shop".to_owned()].into()), ImageAudience::default()]);
+}
+
+#[tokio::test]
 async fn a_registry_or_mirror_may_have_an_ipv6_address() {
     // skopeo takes no such address in a name, so a second registry serves the same folder.
     let source = start_registry();
