@@ -216,7 +216,8 @@ impl Routes {
             let unrestricted = external(&[]);
             let restricted = external(&port.source_ranges);
             let node_port = port.node_port.map(|number| (port.protocol, number));
-            self.node_ports.extend(node_port.map(|number| (number, Arc::clone(&unrestricted))));
+            let of_node_port = if port.restricts_node_port { &restricted } else { &unrestricted };
+            self.node_ports.extend(node_port.map(|number| (number, Arc::clone(of_node_port))));
             self.peer_ports.extend(port.peer_port.map(|it| ((port.protocol, it), Arc::clone(&restricted))));
             for (addresses, route) in
                 [(&port.peer_addresses, &unrestricted), (&port.peer_load_balancer_addresses, &restricted)]

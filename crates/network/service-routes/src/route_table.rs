@@ -58,6 +58,9 @@ pub struct ServicePort {
     pub source_ranges: Vec<IpNet>,
     /// The node port.
     pub node_port: Option<u16>,
+    /// Whether `source_ranges` hold at the node port too. Another controller's load balancer may call that from
+    /// addresses of its own.
+    pub restricts_node_port: bool,
     /// The timeout of client affinity (`sessionAffinity: ClientIP`).
     pub affinity: Option<Duration>,
     /// Whether to try the endpoints of this node first: the ingress sees every client's address there, and DNS

@@ -14,6 +14,7 @@ const SHOP: &str = "Host: www.mywebshop.com";
 const WEBSITE: &str = "A website served by busybox";
 pub(crate) const SERVER_PORT: u16 = 7000;
 const ADDRESSES: &str = "-o=jsonpath={.status.loadBalancer.ingress[*].ip}";
+const TCP_NODE_PORT: &str = r#"-o=jsonpath={.spec.ports[?(@.protocol=="TCP")].nodePort}"#;
 const PORTS: &str = "-o=jsonpath={.status.loadBalancer.ingress[*].ports[*].port}";
 
 pub(crate) fn ports_80_and_443_reach_the_ingress(demo: &Demo) {
@@ -64,8 +65,12 @@ pub(crate) fn load_balancers_answer_on_the_nodes(demo: &Demo) {
             wait_for_text(OUTSIDE, || peer("10.99.0.21:7200"));
             eventually("the node without a pod", TIMEOUT, || peer("10.99.0.22:7200"));
         }
+        let node_port = demo.xctl(&["get", "service", "edge", TCP_NODE_PORT]).expect("it exists");
+        let node_port = format!("10.99.0.21:{}", node_port.trim());
+        wait_for_text(OUTSIDE, || tcp_peer(&node_port));
         patch(r#"{"loadBalancerSourceRanges": ["192.0.2.0/24"]}"#);
         wait_until_closed("10.99.0.21:7200");
+        wait_until_closed(&node_port);
         patch(r#"{"loadBalancerSourceRanges": ["10.99.0.1/32"], "externalTrafficPolicy": "Local"}"#);
         wait_for_text("10.99.0.21", || demo.xctl(&["get", "service", "edge", ADDRESSES]));
         wait_for_text(OUTSIDE, || tcp_peer("10.99.0.21:7200"));

@@ -96,6 +96,8 @@ fn external_routes_depend_on_the_origin_of_a_client() {
         backend_counts(&build(std::slice::from_ref(&web))),
         [[1, 1, 1], [1, 1, 2], [1, 0, 0], [1, 1, 2]]
     );
+    let built_in = ServicePort { restricts_node_port: true, ..web.clone() };
+    assert_eq!(backend_counts(&build(&[built_in])), [[1, 1, 1], [1, 1, 2], [1, 0, 0], [1, 0, 0]]);
     // Clients on another node, and pods that use that node's address.
     let routes =
         build(std::slice::from_ref(&web)).with_nodes(&["198.51.100.1".parse().expect("a node")].into());

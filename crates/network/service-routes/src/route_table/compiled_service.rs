@@ -19,6 +19,7 @@ use crate::ServicePortName;
 use crate::endpoints::{Endpoint, SlicesByPort, port_number, select_endpoints};
 use crate::load_balancer::{
     TransportPort, declared_ports, granted_ports, has_foreign_addresses, health_check_port, pool_addresses,
+    wants_node_addresses,
 };
 use crate::proxy_node::ProxyNode;
 use crate::service_catalog::CatalogEntry;
@@ -121,6 +122,7 @@ struct ServiceAddresses {
     external: Vec<IpAddr>,
     load_balancer: Vec<IpAddr>,
     source_ranges: Vec<IpNet>,
+    is_of_built_in_balancer: bool,
 }
 
 impl ServiceAddresses {
@@ -140,6 +142,7 @@ impl ServiceAddresses {
                 family,
             ),
             source_ranges: source_ranges(service, family),
+            is_of_built_in_balancer: wants_node_addresses(service) || !pool_addresses(service).is_empty(),
         }
     }
 
@@ -205,6 +208,7 @@ fn compile_port(
         load_balancer_addresses: with_port(&addresses.load_balancer),
         source_ranges: addresses.source_ranges.clone(),
         node_port,
+        restricts_node_port: addresses.is_of_built_in_balancer,
         affinity: affinity(service),
         prefers_local: is_ingress_service(service)
             || (service.namespace(), service.name()) == ("kube-system", "kube-dns"),

@@ -238,6 +238,20 @@ fn load_balancer_addresses() {
 }
 
 #[test]
+fn only_another_controllers_balancer_keeps_the_node_port_open() {
+    let is_restricted = |class: Option<&str>, status: Value| {
+        let spec = json!({"clusterIP": "10.43.0.5", "type": "LoadBalancer", "loadBalancerClass": class,
+            "ports": [{"port": 80, "nodePort": 30080}], "loadBalancerSourceRanges": ["192.0.2.0/24"]});
+        let mut service = service("web", spec);
+        service.set(&["status", "loadBalancer", "ingress"], status);
+        build_route_table(&[service], &[], &ProxyNode::default())[0].restricts_node_port
+    };
+    assert!(is_restricted(None, json!([])));
+    assert!(!is_restricted(Some("cloud.example/balancer"), json!([])));
+    assert!(!is_restricted(None, json!([{"ip": "203.0.113.2", "ipMode": "Proxy"}])));
+}
+
+#[test]
 fn headless_services_have_no_external_addresses() {
     let spec = json!({"clusterIP": "None", "externalIPs": ["192.0.2.7"], "ports": [{"port": 80}]});
     assert_eq!(format_table(&[service("web", spec)], &[]), "");
