@@ -112,7 +112,10 @@ fn slice() -> Value {
 
 fn ingress() -> Value {
     let backend = json!({"service": {"name": "bench", "port": {"number": 80}}});
-    json!({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"namespace": "default", "name": "bench"},
+    // Unchecked keys: annotations.
+    let annotations = json!({"nginx.ingress.kubernetes.io/ssl-redirect": "false"});
+    json!({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
+        "metadata": {"namespace": "default", "name": "bench", "annotations": annotations},
         "spec": {"ingressClassName": "xebec", "tls": [{"hosts": [HOST], "secretName": "bench"}],
             "rules": [{"host": HOST, "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}}]}})
 }

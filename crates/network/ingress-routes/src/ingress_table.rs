@@ -33,7 +33,7 @@ pub struct IngressTable {
     pub(crate) has_exclusive_hosts: bool,
     /// The rules for the port without TLS, if they differ. Nothing else of that table is used.
     pub(crate) for_plain_http: Option<Arc<IngressTable>>,
-    /// The hosts in the `tls` of Ingresses for ingress-nginx, which have at least the default certificate.
+    /// The hosts in the `tls` of Ingresses that are not for Traefik, which have at least the default certificate.
     pub(crate) tls_hosts: Arc<HashSet<String>>,
     /// The Services whose endpoints the rules of Ingresses have.
     pub(crate) services_in_use: Arc<HashSet<NamespacedName>>,

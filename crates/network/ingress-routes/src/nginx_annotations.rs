@@ -8,7 +8,9 @@ use std::num::NonZeroU32;
 
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use xebec_apimachinery::object::Object;
+use xebec_model::ingress::spec;
 use xebec_model::ingress_class::IngressDialect;
+use xebec_model::ingress_tls;
 
 pub use self::access_rules::access_policy;
 use self::access_rules::{one_of, read_access};
@@ -128,7 +130,7 @@ impl<'a> NginxAnnotations<'a> {
     pub(crate) fn with_defaults(ingress: &'a Object, dialect: IngressDialect) -> Self {
         let mut reader = AnnotationReader::new(ingress);
         Self {
-            policy: read_policy(&mut reader, ingress.namespace(), dialect),
+            policy: read_policy(&mut reader, ingress, dialect),
             path_syntax: PathSyntax::read(&mut reader),
             canary: reader.is_on("canary").then(|| read_canary(&mut reader)),
             uses_cluster_ip: reader.is_on("service-upstream"),
@@ -137,17 +139,22 @@ impl<'a> NginxAnnotations<'a> {
     }
 }
 
-fn read_policy(reader: &mut AnnotationReader<'_>, namespace: &str, dialect: IngressDialect) -> RoutePolicy {
+fn read_policy(reader: &mut AnnotationReader<'_>, ingress: &Object, dialect: IngressDialect) -> RoutePolicy {
     let has_defaults = dialect == IngressDialect::Nginx;
     let parse_root =
         |path: &str| UrlTemplate::parse(&format!("$scheme://$http_host/{}", path.strip_prefix('/')?));
     let protocols = "HTTP, HTTPS, AUTO_HTTP, GRPC or GRPCS";
-    let access = read_access(reader, namespace).filter(|it| it.protects() || it.has_limits());
+    let access = read_access(reader, ingress.namespace()).filter(|it| it.protects() || it.has_limits());
     // Whoever writes a login for ingress-nginx counts on its redirect.
     let needs_tls = !reader.has("ssl-redirect")
         && access.as_ref().is_some_and(|it| it.has_login() || it.certificate.is_some());
-    let redirects =
-        reader.read("ssl-redirect", "true or false", parse_bool).unwrap_or(needs_tls || has_defaults);
+    // Whoever writes `tls` expects no page in plain text. Traefik's users redirect by other means.
+    let has_own_tls = dialect == IngressDialect::Own && !spec::TLS.get(ingress).is_empty();
+    let redirects = reader
+        .read("ssl-redirect", "true or false", parse_bool)
+        .unwrap_or(needs_tls || has_defaults || has_own_tls);
+    // An entry without hosts is for all rules.
+    let is_all_tls = has_own_tls && spec::TLS.get(ingress).any(|tls| ingress_tls::HOSTS.get(tls).is_empty());
     let mut policy = RoutePolicy {
         access: access.map(Into::into),
         is_passthrough: reader.is_on("ssl-passthrough"),
@@ -166,6 +173,7 @@ fn read_policy(reader: &mut AnnotationReader<'_>, namespace: &str, dialect: Ingr
             .is_some_and(|it| it.eq_ignore_ascii_case("AUTO_HTTP")),
         https_redirect: match (reader.is_on("force-ssl-redirect"), redirects) {
             (true, _) => HttpsRedirect::Always,
+            (false, true) if is_all_tls => HttpsRedirect::Always,
             (false, true) => HttpsRedirect::IfHostHasCertificate,
             (false, false) => HttpsRedirect::Never,
         },

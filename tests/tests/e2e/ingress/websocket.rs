@@ -46,7 +46,7 @@ endpoints: [{addresses: [ADDRESS]}]
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
-metadata: {name: sockets}
+metadata: {name: sockets, annotations: {nginx.ingress.kubernetes.io/ssl-redirect: "false"}}
 spec:
   ingressClassName: xebec
   tls: [{hosts: [sockets.test], secretName: sockets}]

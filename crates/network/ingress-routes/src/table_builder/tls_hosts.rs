@@ -16,7 +16,7 @@ impl IngressBuilder<'_, '_> {
     pub(super) fn add_certificates(&mut self) {
         let mut rule_hosts: Vec<String> = self.hosts().into_iter().filter(|it| !it.is_empty()).collect();
         for tls in spec::TLS.get(self.ingress) {
-            if self.dialect == IngressDialect::Nginx {
+            if self.dialect != IngressDialect::Traefik {
                 let named = ingress_tls::HOSTS.get(tls).map(str::to_ascii_lowercase);
                 Arc::make_mut(&mut self.shared.table.tls_hosts)
                     .extend(named.filter(|host| !self.foreign_hosts.contains(host)));

@@ -105,16 +105,26 @@ fn a_prefix_ends_where_its_controller_ends_it() {
 }
 
 #[test]
-fn tls_turns_on_the_redirect_and_hsts_of_nginx() {
+fn tls_turns_on_the_redirect_and_for_nginx_hsts() {
     let plain = site("site", 1, "x.com/", "Prefix");
     let mut secure = plain.clone();
     secure.set(&["spec", "tls"], json!([{"hosts": ["x.com"], "secretName": "not-issued-yet"}]));
+    let with_tls = |entry| {
+        let mut ingress = plain.clone();
+        ingress.set(&["spec", "tls"], json!([entry]));
+        ingress
+    };
     for (class, ingress, over_http, has_hsts) in [
         ("nginx", secure.clone(), "308", true),
         ("public", secure.clone(), "308", true),
         ("nginx", with(secure.clone(), "ssl-redirect", "false"), "site", true),
-        ("nginx", plain, "site", false),
-        ("xebec", secure, "site", false),
+        ("nginx", plain.clone(), "site", false),
+        ("xebec", secure.clone(), "308", false),
+        ("xebec", with(secure.clone(), "ssl-redirect", "false"), "site", false),
+        ("xebec", with_tls(json!({"secretName": "not-issued-yet"})), "308", false),
+        ("xebec", with_tls(json!({"hosts": ["other.com"]})), "site", false),
+        ("xebec", plain.clone(), "site", false),
+        ("traefik", secure, "site", false),
     ] {
         let cluster = cluster(class, &[ingress]);
         assert_eq!(answers(&cluster, "/"), [over_http, "site"], "{class}");

@@ -130,7 +130,11 @@ fn redirects() {
         assert_eq!(get(&[annotated("/", annotations)], request), expected, "{annotations}");
     }
     assert_eq!(get(&[annotated("/app", "app-root=/app")], "/"), "302 http://x.com:80/app");
-    for (annotations, expected) in [("ssl-redirect=true", "308 https://x.com/"), ("", "a /")] {
+    for (annotations, expected) in [
+        ("ssl-redirect=true", "308 https://x.com/"),
+        ("", "308 https://x.com/"),
+        ("ssl-redirect=false", "a /"),
+    ] {
         let mut ingress = annotated("/", annotations);
         ingress.set(&["spec", "tls"], json!([{"secretName": "site"}]));
         assert_eq!(get(&[ingress], "/"), expected);
