@@ -292,7 +292,10 @@ fn rolling_update_loses_no_request(demo: &Demo) {
     const MAX_ROLLOUTS: u32 = 20;
 
     // The agent gives the proxies half a second to drop a pod, which a machine that runs other suites can exceed.
-    let container = json!({"name": "guestbook", "lifecycle": {"preStop": {"sleep": {"seconds": 5}}}});
+    let lifecycle = json!({"preStop": {"sleep": {"seconds": 5}}});
+    // There, both pods can also miss the second that their probe allows, and the Service then rightly refuses.
+    let probe = json!({"timeoutSeconds": 30});
+    let container = json!({"name": "guestbook", "lifecycle": lifecycle, "readinessProbe": probe});
     let patch = json!({"spec": {"template": {"spec": {"containers": [container]}}}}).to_string();
     roll_out_guestbook(demo, &["patch", "deployment/guestbook", "-p", &patch]);
 

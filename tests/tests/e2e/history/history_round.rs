@@ -19,6 +19,8 @@ const CLIENTS: usize = 6;
 const CONFIG_MAPS: usize = 2;
 /// The number of operations before, during and after a fault.
 const OPERATIONS_PER_PHASE: usize = 150;
+/// The number of them that must be answered within one wait.
+const OPERATIONS_PER_STEP: usize = OPERATIONS_PER_PHASE / 5;
 /// How long a client may take to finish its request, with all masters back.
 const STOP_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -49,10 +51,13 @@ impl HistoryRound {
     pub(crate) fn wait_for_progress(&self, masters: &Masters) {
         let answered = || self.shared.answered.load(Ordering::Relaxed);
         let before = answered();
-        masters.eventually("the clients to make progress", || {
-            ensure!(answered() >= before + OPERATIONS_PER_PHASE, "{} answers", answered() - before);
-            Ok(())
-        });
+        // Only a standstill is a failure: a machine that runs other suites can be several times slower.
+        for expected in (OPERATIONS_PER_STEP..=OPERATIONS_PER_PHASE).step_by(OPERATIONS_PER_STEP) {
+            masters.eventually("the clients to make progress", || {
+                ensure!(answered() >= before + expected, "{} answers", answered() - before);
+                Ok(())
+            });
+        }
     }
 
     /// Lets the clients work for a time, whether or not the cluster answers.
