@@ -259,7 +259,8 @@ fn a_reader_is_offered_no_write(demo: &mut Demo) {
     let (_server, browser) = PageServer::with_browser(&path);
     browser.expect("//h1[contains(., ' in default')]");
     browser.visit(&format!("{WEBSITE}&tab=history"));
-    browser.expect(&format!("{LOADED}[.//ins='yes' and .//a='YAML' and not(.//button or .//a='Edit')]"));
+    let hides_values = ".//ins='(new value)' and not(.//ins='yes')";
+    browser.expect(&format!("{LOADED}[{hides_values} and .//a='YAML' and not(.//button or .//a='Edit')]"));
     browser.expect("//nav[a='Pods' and not(a='Secrets' or a='Nodes')]");
 }
 
