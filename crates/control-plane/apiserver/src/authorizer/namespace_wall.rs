@@ -23,9 +23,9 @@ use xebec_apimachinery::error::ApiError;
 use xebec_apimachinery::object::Object;
 use xebec_state::State;
 
-use self::allowance::Allowance;
+use self::allowance::NamespaceAllowance;
 pub(super) use self::host_claims::HostClaims;
-use self::reach::{GuardedKind, Reach};
+use self::reach::{GuardedKind, ReachingField};
 pub use self::upgrade::record_present_reach;
 use super::{AccessRequest, Authorizer};
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -87,7 +87,13 @@ pub(crate) fn check_proxy_to_node(
     target: &Target,
     verb: &str,
 ) -> Result<(), ApiError> {
-    let reach = || Reach::new("spec.hostNetwork", "the pod has all ports of its node", Allowance::Privileged);
+    let reach = || {
+        ReachingField::new(
+            "spec.hostNetwork",
+            "the pod has all ports of its node",
+            NamespaceAllowance::Privileged,
+        )
+    };
     GuardedRequest { authorizer: server.authorizer(), state: &server.state(), ctx, target, verbs: &[verb] }
         .check(&target.name, || vec![reach()])
 }
@@ -109,7 +115,7 @@ impl<'a> GuardedRequest<'a> {
     }
 
     /// `find_reaches` runs only for a user whom the wall holds, since it may read other objects.
-    fn check(&self, name: &str, find_reaches: impl FnOnce() -> Vec<Reach>) -> Result<(), ApiError> {
+    fn check(&self, name: &str, find_reaches: impl FnOnce() -> Vec<ReachingField>) -> Result<(), ApiError> {
         if self.may_pass_the_wall() {
             return Ok(());
         }
@@ -118,7 +124,7 @@ impl<'a> GuardedRequest<'a> {
             return Ok(());
         }
         let namespace = lookup::try_find(self.state, "namespaces", "", &self.target.namespace)?;
-        let granted = Allowance::granted_by(&namespace.unwrap_or_default());
+        let granted = NamespaceAllowance::granted_by(&namespace.unwrap_or_default());
         reaches.retain(|reach| !granted.contains(&reach.allowance));
         reaches.truncate(MAX_NAMED_FIELDS);
         if reaches.is_empty() {
@@ -138,7 +144,7 @@ impl<'a> GuardedRequest<'a> {
             || self.verbs.iter().any(is_allowed_in_kube_system)
     }
 
-    fn describe_refusal(&self, reaches: &[Reach], granted: &BTreeSet<Allowance>) -> String {
+    fn describe_refusal(&self, reaches: &[ReachingField], granted: &BTreeSet<NamespaceAllowance>) -> String {
         let namespace = &self.target.namespace;
         let fields = Vec::from_iter(reaches.iter().map(|reach| format!("{}: {}", reach.field, reach.detail)));
         let needed = reaches.iter().map(|reach| reach.allowance.clone()).collect();

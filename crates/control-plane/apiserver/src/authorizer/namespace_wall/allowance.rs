@@ -1,4 +1,4 @@
-//! [`Allowance`]: what the settings of a namespace open to its users, and who may change those settings.
+//! [`NamespaceAllowance`]: what the settings of a namespace open to its users, and who may change those settings.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -15,14 +15,14 @@ use super::host_pattern::is_host;
 use crate::pipeline::{ADMIN_ACCESS_LABEL, AdmissionContext, forbidden};
 use crate::{AccessRequest, ApiServerSettings};
 
-/// The annotation of a namespace that lists all allowances but [`Allowance::Privileged`].
+/// The annotation of a namespace that lists all allowances but [`NamespaceAllowance::Privileged`].
 const ALLOW: &str = "xebec.io/allow";
 const ENFORCE: &str = "pod-security.kubernetes.io/enforce";
 const PRIVILEGED: &str = "privileged";
 
 /// One way out of a namespace. The values are names and addresses, so they are safe in a list and in a command.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Allowance {
+pub(super) enum NamespaceAllowance {
     /// Pods beyond the level `baseline`.
     Privileged,
     /// Pods that keep those of other namespaces off their node.
@@ -35,7 +35,7 @@ pub(super) enum Allowance {
     Host(String),
 }
 
-impl Allowance {
+impl NamespaceAllowance {
     /// All that a namespace grants.
     pub(super) fn granted_by(namespace: &Object) -> BTreeSet<Self> {
         let is_privileged = LABELS.get(namespace).text(ENFORCE) == PRIVILEGED;
@@ -59,7 +59,7 @@ impl Allowance {
     }
 }
 
-impl fmt::Display for Allowance {
+impl fmt::Display for NamespaceAllowance {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Privileged => write!(f, "{ENFORCE}={PRIVILEGED}"),
@@ -77,8 +77,11 @@ fn listed_entries(namespace: &Object) -> impl Iterator<Item = &str> {
 }
 
 /// The value of the annotation after `needed` is added. `None` if it stays as it is.
-fn extended_list(granted: &BTreeSet<Allowance>, needed: &BTreeSet<Allowance>) -> Option<String> {
-    let is_listed = |allowance: &&Allowance| **allowance != Allowance::Privileged;
+fn extended_list(
+    granted: &BTreeSet<NamespaceAllowance>,
+    needed: &BTreeSet<NamespaceAllowance>,
+) -> Option<String> {
+    let is_listed = |allowance: &&NamespaceAllowance| **allowance != NamespaceAllowance::Privileged;
     needed.difference(granted).find(is_listed)?;
     Some(Vec::from_iter(granted.union(needed).filter(is_listed).map(ToString::to_string)).join(","))
 }
@@ -86,11 +89,11 @@ fn extended_list(granted: &BTreeSet<Allowance>, needed: &BTreeSet<Allowance>) ->
 /// What an administrator runs to add allowances.
 pub(super) fn commands_to_grant(
     namespace: &str,
-    granted: &BTreeSet<Allowance>,
-    needed: &BTreeSet<Allowance>,
+    granted: &BTreeSet<NamespaceAllowance>,
+    needed: &BTreeSet<NamespaceAllowance>,
 ) -> String {
     let label = needed
-        .get(&Allowance::Privileged)
+        .get(&NamespaceAllowance::Privileged)
         .map(|label| format!("xctl label --overwrite namespace {namespace} {label}"));
     let annotate = extended_list(granted, needed)
         .map(|list| format!("xctl annotate --overwrite namespace {namespace} '{ALLOW}={list}'"));
@@ -98,11 +101,11 @@ pub(super) fn commands_to_grant(
 }
 
 /// Does what those commands do.
-pub(super) fn grant(namespace: &mut Object, needed: &BTreeSet<Allowance>) {
-    if let Some(list) = extended_list(&Allowance::granted_by(namespace), needed) {
+pub(super) fn grant(namespace: &mut Object, needed: &BTreeSet<NamespaceAllowance>) {
+    if let Some(list) = extended_list(&NamespaceAllowance::granted_by(namespace), needed) {
         ANNOTATIONS.insert(namespace, ALLOW, list);
     }
-    if needed.contains(&Allowance::Privileged) {
+    if needed.contains(&NamespaceAllowance::Privileged) {
         LABELS.insert(namespace, ENFORCE, PRIVILEGED);
     }
 }
@@ -139,7 +142,8 @@ pub(super) fn check_change(
 }
 
 fn check_entries(namespace: &Object) -> Result<(), ApiError> {
-    let Some(entry) = listed_entries(namespace).find(|entry| Allowance::parse(entry).is_none()) else {
+    let Some(entry) = listed_entries(namespace).find(|entry| NamespaceAllowance::parse(entry).is_none())
+    else {
         return Ok(());
     };
     let detail = format!(
@@ -153,8 +157,8 @@ fn check_entries(namespace: &Object) -> Result<(), ApiError> {
 /// The setting by which `new` allows more than `old`.
 fn find_opening(admission: &AdmissionContext<'_>, new: &Object, old: &Object) -> Option<String> {
     let has_admin_access = |namespace: &Object| LABELS.get(namespace).text(ADMIN_ACCESS_LABEL) == "true";
-    let added = &Allowance::granted_by(new) - &Allowance::granted_by(old);
-    if added.contains(&Allowance::Privileged)
+    let added = &NamespaceAllowance::granted_by(new) - &NamespaceAllowance::granted_by(old);
+    if added.contains(&NamespaceAllowance::Privileged)
         || enforced_level(admission.settings, new) < enforced_level(admission.settings, old)
     {
         Some(format!("{LABELS}[{ENFORCE}]"))

@@ -12,10 +12,10 @@ use xebec_model::object::metadata::{ANNOTATIONS, CREATION_TIMESTAMP};
 use xebec_model::{ingress, ingress_rule, ingress_tls};
 use xebec_state::State;
 
-use super::allowance::Allowance;
-use super::host_pattern::{ALL_HOSTS, Breadth, HostPattern};
-use super::reach::Reach;
-use super::route_hosts::{Listeners, PARENTS, RouteSpec};
+use super::allowance::NamespaceAllowance;
+use super::host_pattern::{ALL_HOSTS, HostPattern, WildcardBreadth};
+use super::reach::ReachingField;
+use super::route_hosts::{GatewayListeners, PARENTS, RouteSpec};
 use crate::DecodedObjects;
 
 /// The resources whose objects name hosts.
@@ -54,7 +54,7 @@ impl HostUser {
         Self { namespace: object.namespace().to_owned(), created: CREATION_TIMESTAMP.find(object), hosts }
     }
 
-    fn hosts(&self, state: &State, listeners: &Listeners) -> NamedHosts {
+    fn hosts(&self, state: &State, listeners: &GatewayListeners) -> NamedHosts {
         match &self.hosts {
             HostSource::Ingress(hosts) => hosts.clone(),
             HostSource::Route(spec) => {
@@ -67,22 +67,27 @@ impl HostUser {
 
 fn ingress_hosts(object: &Object) -> NamedHosts {
     let mut hosts = NamedHosts::new();
-    let mut add =
-        |host: &str, breadth: Breadth, field: String| hosts.insert(HostPattern::new(host, breadth), field);
+    let mut add = |host: &str, breadth: WildcardBreadth, field: String| {
+        hosts.insert(HostPattern::new(host, breadth), field)
+    };
     let tls = ingress::spec::TLS;
     for host in tls.get(object).flat_map(|entry| ingress_tls::HOSTS.get(entry)) {
-        add(host, Breadth::Certificate, format!("{tls}[].{}", ingress_tls::HOSTS));
+        add(host, WildcardBreadth::Certificate, format!("{tls}[].{}", ingress_tls::HOSTS));
     }
     let aliases = object.annotation(SERVER_ALIAS).unwrap_or_default().split([',', ' ']);
     for alias in aliases.filter(|alias| !alias.is_empty()) {
-        add(alias, Breadth::AnyLabels, format!("{ANNOTATIONS}[{SERVER_ALIAS}]"));
+        add(alias, WildcardBreadth::AnyLabels, format!("{ANNOTATIONS}[{SERVER_ALIAS}]"));
     }
     let rules = ingress::spec::RULES;
     for rule in rules.get(object) {
-        add(ingress_rule::HOST.get(rule), Breadth::OneLabel, format!("{rules}[].{}", ingress_rule::HOST));
+        add(
+            ingress_rule::HOST.get(rule),
+            WildcardBreadth::OneLabel,
+            format!("{rules}[].{}", ingress_rule::HOST),
+        );
     }
     if rules.get(object).is_empty() {
-        add(ALL_HOSTS, Breadth::AnyLabels, ingress::spec::DEFAULT_BACKEND.to_string());
+        add(ALL_HOSTS, WildcardBreadth::AnyLabels, ingress::spec::DEFAULT_BACKEND.to_string());
     }
     hosts
 }
@@ -96,7 +101,7 @@ struct HostClaim {
 #[derive(Clone, Default)]
 pub(in crate::authorizer) struct HostClaims {
     users: [DecodedObjects<Arc<HostUser>>; HOST_USERS.len()],
-    listeners: Listeners,
+    listeners: GatewayListeners,
     /// By the name backwards, so that the names below a wildcard are one range.
     by_reversed_name: BTreeMap<String, Vec<HostClaim>>,
 }
@@ -125,7 +130,7 @@ impl HostClaims {
     }
 
     /// The hosts of an Ingress or a route that are not its namespace's.
-    pub(super) fn find_foreign_hosts(&self, state: &State, object: &Object) -> Vec<Reach> {
+    pub(super) fn find_foreign_hosts(&self, state: &State, object: &Object) -> Vec<ReachingField> {
         let user = HostUser::from_object(object);
         let reaches = user.hosts(state, &self.listeners).into_iter().filter_map(|(host, field)| {
             let detail = if host.name == ALL_HOSTS {
@@ -135,7 +140,7 @@ impl HostClaims {
                     self.find_owner(&host, &user.namespace).filter(|owner| *owner != user.namespace)?;
                 format!("the namespace {owner:?} serves {}", host.name)
             };
-            Some(Reach::new(field, detail, Allowance::Host(host.name)))
+            Some(ReachingField::new(field, detail, NamespaceAllowance::Host(host.name)))
         });
         reaches.collect()
     }

@@ -7,7 +7,7 @@ pub(super) const ALL_HOSTS: &str = "*";
 
 /// Which other names a name takes requests from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Breadth {
+pub(super) enum WildcardBreadth {
     /// None. Many namespaces have a copy of one wildcard certificate, and each its own hosts below it.
     Certificate,
     /// The star of an Ingress stands for one label.
@@ -19,16 +19,16 @@ pub(super) enum Breadth {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct HostPattern {
     pub(super) name: String,
-    breadth: Breadth,
+    breadth: WildcardBreadth,
 }
 
 impl HostPattern {
     /// Any text that is no host, such as a regular expression, may match all hosts.
-    pub(super) fn new(text: &str, breadth: Breadth) -> Self {
+    pub(super) fn new(text: &str, breadth: WildcardBreadth) -> Self {
         let name = text.trim().trim_end_matches('.').to_ascii_lowercase();
         let name = if is_host(&name) { name } else { ALL_HOSTS.to_owned() };
         // All users of an exact name compete alike.
-        Self { breadth: if name.starts_with('*') { breadth } else { Breadth::AnyLabels }, name }
+        Self { breadth: if name.starts_with('*') { breadth } else { WildcardBreadth::AnyLabels }, name }
     }
 
     /// The end of the names that a wildcard matches, with its dot.
@@ -43,9 +43,9 @@ impl HostPattern {
         }
         let labels = self.wildcard_suffix().and_then(|suffix| other.name.strip_suffix(suffix));
         labels.is_some_and(|labels| match self.breadth {
-            Breadth::Certificate => false,
-            Breadth::OneLabel => !labels.contains('.'),
-            Breadth::AnyLabels => true,
+            WildcardBreadth::Certificate => false,
+            WildcardBreadth::OneLabel => !labels.contains('.'),
+            WildcardBreadth::AnyLabels => true,
         })
     }
 

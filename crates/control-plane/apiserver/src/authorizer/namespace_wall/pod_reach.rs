@@ -9,8 +9,8 @@ use xebec_model::{config_map, controller_revision, pod, pod_affinity_term, volum
 use xebec_state::State;
 use xebec_validation::admission::pod_security::{Level, PodSpec, violations};
 
-use super::allowance::Allowance;
-use super::reach::Reach;
+use super::allowance::NamespaceAllowance;
+use super::reach::ReachingField;
 use crate::authorizer::node::refers_to;
 use crate::store::codec;
 
@@ -73,41 +73,41 @@ pub(super) fn runs_something_else(new: &Object, old: &Object) -> bool {
     without_restart(new) != without_restart(old)
 }
 
-pub(super) fn find(source: &Object) -> Vec<Reach> {
+pub(super) fn find(source: &Object) -> Vec<ReachingField> {
     let Some(DescribedPod { pod, spec_path }) = DescribedPod::find(source) else { return Vec::new() };
     let field = |name: &str| format!("{spec_path}.{name}");
     let mut reaches = Vec::from_iter(node_access(&pod, &spec_path));
     let class = spec::PRIORITY_CLASS_NAME.get(&pod);
     if pod::SYSTEM_PRIORITIES.iter().any(|(name, _)| *name == class) {
-        reaches.push(Reach::new(
+        reaches.push(ReachingField::new(
             field(spec::PRIORITY_CLASS_NAME.name()),
             format!("{class} preempts the pods of all namespaces"),
-            Allowance::PriorityClass(class.to_owned()),
+            NamespaceAllowance::PriorityClass(class.to_owned()),
         ));
     }
     if repels_other_namespaces(&pod, source.namespace()) {
-        reaches.push(Reach::new(
+        reaches.push(ReachingField::new(
             field(&format!("{}.{}", spec::AFFINITY.name(), spec::affinity::POD_ANTI_AFFINITY.name())),
             "it keeps the pods of other namespaces off its nodes",
-            Allowance::AntiAffinity,
+            NamespaceAllowance::AntiAffinity,
         ));
     }
     if spec::VOLUMES.get(&pod).any(|volume| volume::NFS.is_set(volume)) {
-        reaches.push(Reach::new(
+        reaches.push(ReachingField::new(
             field(&format!("{}[].{}", spec::VOLUMES.name(), volume::NFS.name())),
             "the node would mount any export, also that of another namespace's claim",
-            Allowance::Nfs,
+            NamespaceAllowance::Nfs,
         ));
     }
     reaches
 }
 
 /// The violations of the level `baseline`, each of which is a way to the node.
-pub(super) fn node_access(pod: &Object, spec_path: &str) -> Option<Reach> {
+pub(super) fn node_access(pod: &Object, spec_path: &str) -> Option<ReachingField> {
     let found = violations(Level::Baseline, &PodSpec::find(pod::KIND.name, pod)?);
     (!found.is_empty()).then(|| {
         let detail = format!("it violates PodSecurity \"baseline\": {}", found.join(", "));
-        Reach::new(spec_path, detail, Allowance::Privileged)
+        ReachingField::new(spec_path, detail, NamespaceAllowance::Privileged)
     })
 }
 
@@ -120,7 +120,7 @@ fn repels_other_namespaces(pod: &Object, namespace: &str) -> bool {
 }
 
 /// A ConfigMap or a Secret may hold the script or the environment of a pod that reaches its node.
-pub(super) fn find_privileged_reader(state: &State, resource: &str, input: &Object) -> Option<Reach> {
+pub(super) fn find_privileged_reader(state: &State, resource: &str, input: &Object) -> Option<ReachingField> {
     let quoted_name = format!("\"{}\"", input.name());
     let finder = memmem::Finder::new(&quoted_name);
     let stored = POD_SOURCES.into_iter().flat_map(|source| state.list(source, Some(input.namespace())));
@@ -136,5 +136,5 @@ pub(super) fn find_privileged_reader(state: &State, resource: &str, input: &Obje
     })?;
     let detail =
         format!("the {} {:?} reads it, and violates PodSecurity \"baseline\"", reader.kind(), reader.name());
-    Some(Reach::new(config_map::DATA, detail, Allowance::Privileged))
+    Some(ReachingField::new(config_map::DATA, detail, NamespaceAllowance::Privileged))
 }

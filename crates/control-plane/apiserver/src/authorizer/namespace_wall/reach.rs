@@ -1,4 +1,4 @@
-//! [`Reach`]: a field that leads out of its namespace. [`GuardedKind`] has the kinds with such fields.
+//! [`ReachingField`]: a field that leads out of its namespace. [`GuardedKind`] has the kinds with such fields.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -9,21 +9,25 @@ use xebec_model::object::metadata::{ANNOTATIONS, OWNER_REFERENCES};
 use xebec_model::{config_map, load_balancer_ingress, object, service};
 use xebec_state::State;
 
-use super::allowance::Allowance;
+use super::allowance::NamespaceAllowance;
 use super::host_claims::HOST_USERS;
 use super::pod_reach::{self, POD_SOURCES};
 use crate::Authorizer;
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Reach {
+pub(super) struct ReachingField {
     pub(super) field: String,
     /// What the field does to others.
     pub(super) detail: String,
-    pub(super) allowance: Allowance,
+    pub(super) allowance: NamespaceAllowance,
 }
 
-impl Reach {
-    pub(super) fn new(field: impl ToString, detail: impl Into<String>, allowance: Allowance) -> Self {
+impl ReachingField {
+    pub(super) fn new(
+        field: impl ToString,
+        detail: impl Into<String>,
+        allowance: NamespaceAllowance,
+    ) -> Self {
         Self { field: field.to_string(), detail: detail.into(), allowance }
     }
 }
@@ -75,7 +79,7 @@ impl GuardedKind {
     }
 
     /// All fields of an object that reach beyond its namespace.
-    pub(super) fn find(self, authorizer: &Authorizer, state: &State, object: &Object) -> Vec<Reach> {
+    pub(super) fn find(self, authorizer: &Authorizer, state: &State, object: &Object) -> Vec<ReachingField> {
         match self {
             Self::PodSource => pod_reach::find(object),
             Self::PodInput(resource) => {
@@ -91,7 +95,7 @@ impl GuardedKind {
 }
 
 /// The addresses that a write adds to the status of a load balancer. The nodes serve them like `externalIPs`.
-pub(super) fn find_added_status_addresses(new: &Object, old: &Object) -> Vec<Reach> {
+pub(super) fn find_added_status_addresses(new: &Object, old: &Object) -> Vec<ReachingField> {
     let field = service::status::load_balancer::INGRESS;
     let addresses = |service| field.get(service).map(|entry| load_balancer_ingress::IP.get(entry));
     let known = BTreeSet::from_iter(addresses(old));
@@ -99,11 +103,11 @@ pub(super) fn find_added_status_addresses(new: &Object, old: &Object) -> Vec<Rea
     added.filter_map(|address| external_address(field, address)).collect()
 }
 
-fn external_address(field: impl ToString, address: &str) -> Option<Reach> {
+fn external_address(field: impl ToString, address: &str) -> Option<ReachingField> {
     let address: IpAddr = address.parse().ok()?;
-    Some(Reach::new(
+    Some(ReachingField::new(
         field,
         format!("it would answer all pods' calls to {address}"),
-        Allowance::ExternalIp(address),
+        NamespaceAllowance::ExternalIp(address),
     ))
 }

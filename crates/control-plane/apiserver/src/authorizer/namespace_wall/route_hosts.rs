@@ -11,7 +11,7 @@ use xebec_json::Value;
 use xebec_model::object;
 use xebec_state::{Key, State, json_scan};
 
-use super::host_pattern::{ALL_HOSTS, Breadth, HostPattern};
+use super::host_pattern::{ALL_HOSTS, HostPattern, WildcardBreadth};
 use crate::DecodedObjects;
 
 /// The resources whose objects have listeners.
@@ -38,12 +38,12 @@ struct ParentReference {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct ParentSpec {
-    listeners: Vec<Listener>,
+    listeners: Vec<GatewayListener>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Listener {
+struct GatewayListener {
     name: String,
     port: u16,
     protocol: String,
@@ -66,12 +66,12 @@ struct RouteNamespaces {
 
 /// The listeners of all Gateways and ListenerSets.
 #[derive(Clone, Default)]
-pub(super) struct Listeners {
+pub(super) struct GatewayListeners {
     gateways: DecodedObjects<Arc<ParentSpec>>,
     listener_sets: DecodedObjects<Arc<ParentSpec>>,
 }
 
-impl Listeners {
+impl GatewayListeners {
     pub(super) fn updated(mut self, state: &State) -> Self {
         for (decoded, resource) in [&mut self.gateways, &mut self.listener_sets].into_iter().zip(PARENTS) {
             decoded.update(state, resource, |parent| Arc::new(read_spec(parent)));
@@ -91,9 +91,9 @@ impl RouteSpec {
         &self,
         namespace: &str,
         state: &State,
-        listeners: &Listeners,
+        listeners: &GatewayListeners,
     ) -> BTreeSet<HostPattern> {
-        let pattern = |host: &str| HostPattern::new(host, Breadth::AnyLabels);
+        let pattern = |host: &str| HostPattern::new(host, WildcardBreadth::AnyLabels);
         if !self.hostnames.is_empty() {
             return self.hostnames.iter().map(|host| pattern(host)).collect();
         }
@@ -108,7 +108,12 @@ impl RouteSpec {
 impl ParentReference {
     /// The hosts that a route without names gets through this parent. A Gateway of the route's own namespace has
     /// ports of its own, so a listener without a host takes nothing from others there.
-    fn hosts<'a>(&self, route_namespace: &str, state: &State, listeners: &'a Listeners) -> Vec<&'a str> {
+    fn hosts<'a>(
+        &self,
+        route_namespace: &str,
+        state: &State,
+        listeners: &'a GatewayListeners,
+    ) -> Vec<&'a str> {
         let parents = match self.kind.as_deref() {
             None | Some("Gateway") => &listeners.gateways,
             Some("ListenerSet") => &listeners.listener_sets,

@@ -13,7 +13,7 @@ use xebec_state::{Key, State, Transaction};
 use xebec_validation::admission::pod_security::Level;
 
 use super::KUBE_SYSTEM;
-use super::allowance::{self, Allowance};
+use super::allowance::{self, NamespaceAllowance};
 use super::reach::GuardedKind;
 use crate::authentication::account_user_name;
 use crate::store::{lookup, put_json};
@@ -51,7 +51,7 @@ pub fn record_present_reach<'a>(
     })
 }
 
-fn find_needed(server: &ApiServer, state: &State, namespace: &Object) -> BTreeSet<Allowance> {
+fn find_needed(server: &ApiServer, state: &State, namespace: &Object) -> BTreeSet<NamespaceAllowance> {
     let name = namespace.name();
     if name == KUBE_SYSTEM || namespace.is_terminating() || !has_confined_writer(server, state, name) {
         return BTreeSet::new();
@@ -67,7 +67,7 @@ fn find_needed(server: &ApiServer, state: &State, namespace: &Object) -> BTreeSe
     }
     // Such pods are refused already, and the label would admit them.
     if allowance::enforced_level(server.settings(), namespace) != Level::Privileged {
-        needed.remove(&Allowance::Privileged);
+        needed.remove(&NamespaceAllowance::Privileged);
     }
     needed
 }

@@ -13,7 +13,7 @@ use xebec_kinds::resource_table;
 use xebec_schema::schema_table::{self, FieldSchema, Scalar, Shape, TypeSchema};
 use xebec_state::State;
 
-use super::super::reach::{GuardedKind, Reach};
+use super::super::reach::{GuardedKind, ReachingField};
 use super::{object, state_with};
 use crate::fake::FakeApiServer;
 use crate::{AccessRequest, Authorizer, Target, User};
@@ -48,7 +48,7 @@ struct FieldSearch<'a> {
 }
 
 impl FieldSearch<'_> {
-    fn find(&self, mut value: Value) -> Vec<Reach> {
+    fn find(&self, mut value: Value) -> Vec<ReachingField> {
         value["kind"] = self.row.kind().into();
         value["metadata"]["namespace"] = "default".into();
         let kind = GuardedKind::from_resource(self.row.storage_name());
